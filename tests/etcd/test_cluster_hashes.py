@@ -4,19 +4,18 @@ import pathlib
 import shutil
 import signal
 import subprocess
-import time
 import urllib.request
 
 import pytest
 
-from harness.cluster import QUICK, Cluster
+from harness.cluster import QUICK, Cluster, eventually
 from harness.mock_peer import mock_peer
 from harness.server import etcd_binary
 from harness.v2 import V2
+from harness.wait import PATIENCE_S
 from test_cluster_mixed import PEERS
 
 STORE_PUT = pathlib.Path(etcd_binary()).with_name("store-put")
-PATIENCE_S = 60
 CORRUPT = "CORRUPT"
 ETCDUTL = STORE_PUT.with_name("etcdutl")
 OTHER_BACKUP = "restored from another backup than the others"
@@ -25,18 +24,10 @@ DIFFERS = "a member has another history"
 SAME = "a member has the same history"
 
 
-def wait(what):
-    deadline = time.monotonic() + PATIENCE_S
-    while not (found := what()):
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
-    return found
-
-
 def compared(leader, text="compared the data of all members"):
     """A comparison that began later than this call has found nothing."""
     before = leader.log.count(text)
-    wait(lambda: leader.log.count(text) > before + 1)
+    eventually(lambda: leader.log.count(text) > before + 1)
 
 
 @pytest.mark.slow
@@ -47,7 +38,7 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
         for i in range(5):
             ctl("put", "a", str(i))
         ctl("compaction", "4")
-        wait(lambda: "compared the data of all members" in c.wait_leader().log)
+        eventually(lambda: "compared the data of all members" in c.wait_leader().log)
         assert ctl("alarm", "list") == ""
         wrong = c.followers()[0]
         wrong_id = c.id_of(wrong)
@@ -67,7 +58,7 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
             ctl("put", "a", str(i))
         ctl("compaction", "--physical", "8")
         with mock_peer(wrong, another_hash):
-            wait(lambda: CORRUPT in ctl("alarm", "list"))
+            eventually(lambda: CORRUPT in ctl("alarm", "list"))
         assert ctl.lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
         assert "corrupt cluster" in ctl.run("put", "a", "b").stderr
         assert "etcdctl member remove" in c.wait_leader().log
@@ -96,7 +87,7 @@ def test_the_v2_keys_are_compared_only_with_members_that_hash_them():
             compared(leader)
             assert c.ctl()("alarm", "list") == ""
             like_0_2 = False
-            wait(lambda: CORRUPT in c.ctl()("alarm", "list"))
+            eventually(lambda: CORRUPT in c.ctl()("alarm", "list"))
         assert c.ctl().lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
         assert '"v2-keys-differ":true' in leader.log
 
@@ -129,7 +120,7 @@ def test_members_of_upstream_compare_with_ours(version):
         for i in range(5):
             ctl("put", "a", str(i))
         ctl("compaction", "4")
-        wait(lambda: V2(c[0]).key("PUT", "/k", value="v").status < 300 or version >= "3.6")
+        eventually(lambda: V2(c[0]).key("PUT", "/k", value="v").status < 300 or version >= "3.6")
         for m, text in ((c[0], "compared the data of all members"), (c[1], "finished peer corruption check")):
             if c.wait_leader() is not m:
                 ctl = c.ctl(c.wait_leader())
@@ -137,7 +128,7 @@ def test_members_of_upstream_compare_with_ours(version):
             compared(m, text)
             assert c.ctl()("alarm", "list") == ""
         c[0].restart()
-        wait(lambda: c[0].fresh_log().count(SAME) == 2)
+        eventually(lambda: c[0].fresh_log().count(SAME) == 2)
 
 
 @pytest.mark.slow
@@ -183,7 +174,7 @@ def refuses(c, member, why, key):
         assert c.ctl(member).run("get", key, "--command-timeout=300ms", "--dial-timeout=300ms").returncode != 0
         return not member.alive()
 
-    wait(ended)
+    eventually(ended)
     assert member.wait_exit() == 6 and why in member.fresh_log() and "keep this data directory" in member.fresh_log()
 
 
@@ -224,7 +215,7 @@ def test_a_backup_that_differs_only_in_the_v2_api_is_refused(tmp_path):
             restore(m, right).spawn()
         c.wait_leader()
         restore(c[2], wrong).spawn()
-        wait(lambda: not c[2].alive())
+        eventually(lambda: not c[2].alive())
         assert c[2].wait_exit() == 6 and "their keys of the v2 API differ" in c[2].log
         serve(c, c[:2], "k", "a")
 
@@ -234,7 +225,7 @@ def test_one_against_one_serves_nothing_until_the_third_decides(tmp_path):
     (right,), (wrong,) = backups(tmp_path / "a", "put k a"), backups(tmp_path / "b", "put k b")
     with Cluster(3) as c:
         restore(c[0], wrong).spawn()
-        wait(lambda: c.ctl(c[0]).run("get", "k", "--consistency=s").returncode == 0)
+        eventually(lambda: c.ctl(c[0]).run("get", "k", "--consistency=s").returncode == 0)
         restore(c[1], right).spawn()
         for m in c[:2]:
             m.wait_log(DIFFERS)
@@ -325,5 +316,5 @@ def test_a_member_that_lags_behind_a_compaction_comes_back():
         c.ctl()("compaction", "4")
         c[2].spawn()
         serve(c, c.members, "k", "d")
-        wait(lambda: c[2].fresh_log().count(SAME) == 2)
+        eventually(lambda: c[2].fresh_log().count(SAME) == 2)
         assert not any(DIFFERS in m.log for m in c.members)

@@ -1,4 +1,5 @@
 """Our etcdctl beside Debian's: the same commands, the same output, the same exit code."""
+import contextlib
 import json
 import os
 import re
@@ -9,6 +10,8 @@ import tempfile
 import time
 
 import pytest
+
+from harness.wait import until
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import etcdctl_fixture as fixture  # noqa: E402
@@ -376,7 +379,7 @@ class Watching:
         self.proc = fixture.start(side.ctl, side.server, args, stdout=self.file)
         self.proc.stdin.write(stdin)
         self.proc.stdin.flush()
-        assert wait_for(lambda: fixture.watchers(side.server) == watches)
+        until(lambda: fixture.watchers(side.server) == watches)
 
     @property
     def out(self):
@@ -386,7 +389,7 @@ class Watching:
         """What it said on stderr."""
         self.proc.send_signal(signal.SIGTERM)
         err = self.proc.communicate(timeout=10)[1]
-        assert wait_for(lambda: fixture.watchers(self.side.server) == 0)
+        until(lambda: fixture.watchers(self.side.server) == 0)
         return err
 
 
@@ -404,7 +407,8 @@ def watch_outputs(sides, args, stdin=b"", commands=WATCHED, watches=1):
         seen = outs()
         time.sleep(0.3)
         return seen[0] and seen[0] == seen[1] and seen == outs()
-    wait_for(settled)
+    with contextlib.suppress(AssertionError):  # The caller shows how they differ.
+        until(settled)
     return list(zip(outs(), [w.end() for w in started]))
 
 
@@ -460,11 +464,11 @@ def test_watch_goes_on_after_the_server_was_away(even):
     side = even[0]
     watching = Watching(side, ["watch", "again"])
     fixture.run(fixture.REF, side.server, ["put", "again", "before"])
-    assert wait_for(lambda: watching.out == b"PUT\nagain\nbefore\n")
+    until(lambda: watching.out == b"PUT\nagain\nbefore\n")
     side.server.stop()
     side.server.start()
     fixture.run(fixture.REF, side.server, ["put", "again", "after"])
-    wait_for(lambda: b"after" in watching.out, 10)
+    until(lambda: b"after" in watching.out)
     watching.end()
     assert watching.out == b"PUT\nagain\nbefore\nPUT\nagain\nafter\n"
 
@@ -473,24 +477,15 @@ def keys(side, prefix):
     return fixture.run(fixture.REF, side.server, ["get", "--prefix", prefix, "--keys-only"]).stdout.split()
 
 
-def wait_for(check, seconds=5):
-    end = time.time() + seconds
-    while time.time() < end:
-        if check():
-            return True
-        time.sleep(0.05)
-    return False
-
-
 @pytest.mark.parametrize("first,second", [("ours", "ref"), ("ref", "ours"), ("ours", "ours")])
 def test_lock_excludes_across_programs(sides, first, second):
     side = sides[0]
     ctl = {"ours": fixture.OURS, "ref": fixture.REF}
     holder = fixture.start(ctl[first], side.server, ["lock", "mutex"])
-    assert wait_for(lambda: len(keys(side, "mutex/")) == 1)
+    until(lambda: len(keys(side, "mutex/")) == 1)
     assert holder.stdout.readline().startswith(b"mutex/")
     waiter = fixture.start(ctl[second], side.server, ["lock", "mutex", "echo", "mine"])
-    assert wait_for(lambda: len(keys(side, "mutex/")) == 2)
+    until(lambda: len(keys(side, "mutex/")) == 2)
     time.sleep(0.3)
     assert waiter.poll() is None
     holder.send_signal(signal.SIGINT)
@@ -538,7 +533,7 @@ def test_elect_and_observe(sides):
     assert first.stdout.readline().startswith(b"e/")
     assert first.stdout.readline() == b"one\n"
     second = fixture.start(fixture.REF, side.server, ["elect", "e", "two"])
-    assert wait_for(lambda: len(keys(side, "e/")) == 2)
+    until(lambda: len(keys(side, "e/")) == 2)
     assert observer.stdout.readline().startswith(b"e/")
     assert observer.stdout.readline() == b"one\n"
     first.send_signal(signal.SIGINT)
@@ -607,7 +602,7 @@ def test_a_check_ends_when_the_server_has_gone(what):
     server = fixture.Server()
     try:
         proc = fixture.start(fixture.OURS, server, ["check", *what, "--dial-timeout=300ms"])
-        assert wait_for(lambda: fixture.run(fixture.REF, server, [
+        until(lambda: fixture.run(fixture.REF, server, [
             "get", "--prefix", "/etcdctl", "--keys-only", "--limit=1"]).stdout)
     finally:
         server.close()

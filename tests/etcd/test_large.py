@@ -4,7 +4,6 @@ import itertools
 import pathlib
 import subprocess
 import threading
-import time
 
 import pytest
 
@@ -13,24 +12,18 @@ from harness.cluster import Cluster
 from harness.h2raw import DATA, WINDOW_UPDATE, Peer, frame, grpc_message
 from harness.marks import needs_ours
 from harness.server import Server, metric
+from harness.wait import PATIENCE_S, until
 
 pytestmark = needs_ours
 
 KEYS = [b"f/%05d" % i for i in range(12000)]
 FOLDER, BIG = dict(key=b"f/", range_end=b"f0"), dict(key=b"big/", range_end=b"big0")
-LEASE, BATCH, PATIENCE_S = 7, 1000, 60
+LEASE, BATCH = 7, 1000
 ARGS = ["--max-txn-ops=20000"]
 
 
 def long_reads(server):
     return metric(server, "stead_long_reads_total")
-
-
-def wait_until(good):
-    deadline = time.monotonic() + PATIENCE_S
-    while not good():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def fill(server):
@@ -87,7 +80,7 @@ def test_long_reads_that_nobody_takes_are_not_all_made(filled):
     with Peer(filled) as p:  # its windows stay closed
         for i in range(asked):
             p.call(2 * i + 1, "/etcdserverpb.KV/Range", body)
-        wait_until(lambda: long_reads(filled) - before >= 20)
+        until(lambda: long_reads(filled) - before >= 20)
         assert len(filled.api.Range(**BIG).kvs) == 3  # came later, and is served
         assert long_reads(filled) - before < 30  # 16 MiB, and 16 calls more
         for stream in 0, *range(1, 2 * asked, 2):
@@ -136,7 +129,7 @@ def test_long_reads_may_be_given_up_and_let_a_defragmentation_in(filled):
         call.cancel()
     filled.api.Defragment(timeout=PATIENCE_S)
     assert {call.result().kvs[0].key for call in calls[::2]} == {KEYS[-1]}
-    wait_until(lambda: metric(filled, "etcd_mvcc_db_open_read_transactions") == 0)
+    until(lambda: metric(filled, "etcd_mvcc_db_open_read_transactions") == 0)
 
 
 WRITES = {  # and how many keys of the folder are left
@@ -206,4 +199,4 @@ def test_a_compaction_that_falls_behind_makes_no_pauses(new_server, reason):
         server.api.txn(then=puts)
     else:
         server.api.Compact(revision=revision)
-    wait_until(lambda: metric(server, "etcd_debugging_mvcc_db_compaction_keys_total") >= 100)
+    until(lambda: metric(server, "etcd_debugging_mvcc_db_compaction_keys_total") >= 100)

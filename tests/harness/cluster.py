@@ -9,17 +9,14 @@ import urllib.request
 
 from harness.ctl import Ctl, our_etcdctl
 from harness.server import START_TIMEOUT_S, Server, etcd_binary
+from harness.wait import until
 
 QUICK = ("--heartbeat-interval=50", "--election-timeout=500")
 
 
 def eventually(what, timeout=60):
     """What the function gives, once that is true."""
-    deadline = time.monotonic() + timeout
-    while not (found := what()):
-        assert time.monotonic() < deadline, "waited in vain"
-        time.sleep(0.1)
-    return found
+    return until(what, timeout, pause=0.1)
 
 
 class Member(Server):

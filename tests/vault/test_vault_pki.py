@@ -6,13 +6,13 @@ import os
 import pathlib
 import shutil
 import subprocess
-import time
 import urllib.error
 import urllib.request
 
 import pytest
 
 from harness.ports import free_ports
+from harness.wait import until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 VAULT = pathlib.Path(os.environ.get("VAULT_BIN", ROOT / "build/bin/vault"))
@@ -39,15 +39,12 @@ class Vault:
         return json.loads(text)["data"] if text else None
 
 
-def wait_for(probe, seconds=10):
-    end = time.monotonic() + seconds
-    while True:
-        try:
-            return probe()
-        except OSError:
-            if time.monotonic() > end:
-                raise
-            time.sleep(0.05)
+def responds(vault):
+    try:
+        vault.raw("GET", "sys/health")
+    except OSError:
+        return False
+    return True
 
 
 @contextlib.contextmanager
@@ -66,7 +63,7 @@ def vault(tmp_path):
     with process(str(VAULT), "server", "-dev", "-dev-root-token-id=root", "-dev-no-store-token",
                  f"-dev-listen-address=127.0.0.1:{port}", env={**os.environ, "HOME": str(tmp_path)}):
         v = Vault(port)
-        wait_for(lambda: v.raw("GET", "sys/health"))
+        until(lambda: responds(v))
         yield v
 
 
