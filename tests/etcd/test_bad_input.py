@@ -365,9 +365,9 @@ def test_deadline_is_kept_by_the_server_itself(shared, api):
     api.Lock(name=b"deadline2", lease=api.LeaseGrant(TTL=100).ID)
     lock = message("v3lockpb.LockRequest")(name=b"deadline2").SerializeToString()
     with Peer(shared) as p:
+        started = time.monotonic()
         p.send(frame(HEADERS, END_HEADERS, 1,
                      grpc_headers("/v3lockpb.Lock/Lock", (b"grpc-timeout", b"300m"))) +
                frame(DATA, END_STREAM, 1, grpc_message(lock)))
-        started = time.monotonic()
         assert outcome(p, 1)[0] in ("status", "reset")
         assert 0.2 < time.monotonic() - started < 3
