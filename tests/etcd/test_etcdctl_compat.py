@@ -409,6 +409,7 @@ def watch_outputs(sides, args, stdin=b"", commands=WATCHED, watches=1):
         return seen[0] and seen[0] == seen[1] and seen == outs()
     with contextlib.suppress(AssertionError):  # The caller shows how they differ.
         until(settled)
+    assert all(outs())
     return list(zip(outs(), [w.end() for w in started]))
 
 
