@@ -5,13 +5,6 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* libldap itself leaks a notice of disconnection. LeakSanitizer calls this by its reserved name. */
-const char *leak_suppressions(void) __asm__("__lsan_default_suppressions");
-__attribute__((visibility("default"), used)) const char *leak_suppressions(void)
-{
-    return "leak:ber_memcalloc_x\n";
-}
-
 static void converse(struct request *rq)
 {
     cleanup_ldap_link struct ldap_link link = {rq, json_obj(rq->arena), {rq->vault, .fd = -1}};

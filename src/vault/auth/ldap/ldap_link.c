@@ -74,6 +74,11 @@ static ber_slen_t layer_read(Sockbuf_IO_Desc *layer, void *to, ber_len_t size)
     if (!l->broken && l->received > LDAP_RECEIVED_MAX)
         l->broken = err_say(&l->dial.error, ERR_LIMIT, "it has sent more than %zu bytes",
                             LDAP_RECEIVED_MAX);
+    const int r = l->broken ? 0 : ldap_frame_scan(&l->frame, slice_of(to, n));
+    if (r < 0)
+        l->broken = err_say(&l->dial.error, ERR_UNAVAILABLE, "%s",
+                            r == -EPROTO ? "its response is not LDAP"
+                                         : "it has sent a notice of disconnection");
     return layer_result(l, n);
 }
 
@@ -190,6 +195,7 @@ static int connect_to(struct ldap_link *l, struct slice url)
     if (ldap_server_parse(l->rq->arena, url, &server) < 0)
         return err_say(&l->dial.error, ERR_UNAVAILABLE, "it is no URL of LDAP");
     set_deadline(l, "connection_timeout");
+    l->frame = (struct ldap_frame){0};
     l->broken = dial_open(&l->dial, server.host, server.port);
     int r = l->broken ?: start_session(l);
     if (r == 0 && starts_tls && !server.is_ldaps)

@@ -11,6 +11,7 @@
 
 #include <ldap.h>
 
+#include "vault/auth/ldap/ldap_frame.h"
 #include "vault/core/dial.h"
 #include "vault/core/request.h"
 
@@ -24,6 +25,7 @@ struct ldap_link {
     struct dial dial;
     struct slice urls;
     LDAP *session;
+    struct ldap_frame frame;
     size_t received;
     int broken; /* What the connection has failed with, or 0. */
 };

@@ -143,7 +143,10 @@ static int read_greeting(struct mysql_relay *r, uint8_t *greeting, size_t *ret_n
         return fail(r, "the server does not speak MySQL's protocol");
     *ret_n = HEADER_BYTES + body.n;
     result = read_exactly(r, greeting + HEADER_BYTES, body.n);
-    /* An error in place of the greeting is left to the library, which reports it. */
+    /* The error 65535 is a report of progress, on which the library crashes before a greeting. */
+    if (result == 0 && slice_starts(body, SLICE_LIT("\xff\xff\xff")))
+        return fail(r, "the server does not speak MySQL's protocol");
+    /* Another error in place of the greeting is left to the library, which reports it. */
     if (result != 0 || !r->upgrade || body.p[0] == 0xff || offers_tls(body))
         return result;
     if (!r->upgrade->optional)

@@ -1,0 +1,25 @@
+/*
+ * ldap_frame: finds the ID of each message in what a directory sends (RFC 4511, section 4.1.1).
+ *
+ * libldap leaks the memory of an unsolicited notification, which has the ID 0 (section 4.4). The
+ * only one that the RFC defines announces the end of the connection, so libldap need not see any.
+ */
+#ifndef VAULT_AUTH_LDAP_LDAP_FRAME_H
+#define VAULT_AUTH_LDAP_LDAP_FRAME_H
+
+#include "base/slice.h"
+
+#define LDAP_NUMBER_BYTES 4 /* A length or an ID has at most 32 bits. */
+
+/* It begins as {0} for each connection. */
+struct ldap_frame {
+    uint8_t header[2 * (2 + LDAP_NUMBER_BYTES)]; /* The current message, up to the end of its ID. */
+    size_t header_bytes;
+    size_t body_left; /* The bytes of the current message that follow its ID. */
+};
+
+/* Takes the next bytes, in pieces of any size. Returns 0, -ECONNRESET at a notification, or
+ * -EPROTO at something that is no message. It must not be called again after a failure. */
+int ldap_frame_scan(struct ldap_frame *f, struct slice bytes);
+
+#endif
