@@ -85,7 +85,7 @@ void pb_drop_unknown(ProtobufCMessage *m)
 
     if (m->n_unknown_fields) /* a message without any may lie in memory that is only for reading */
         m->n_unknown_fields = 0;
-    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+    for (const ProtobufCFieldDescriptor *f = d->fields; f && f < d->fields + d->n_fields; f++) {
         void *field = (char *)m + f->offset, *quantifier = (char *)m + f->quantifier_offset;
         if (f->type != PROTOBUF_C_TYPE_MESSAGE ||
             (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF && *(uint32_t *)quantifier != f->id))

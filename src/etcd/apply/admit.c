@@ -96,7 +96,7 @@ static int account(const struct admit_ctx *x, const struct admit_request *q, str
 {
     const ProtobufCMessageDescriptor *d = q->msg->descriptor;
 
-    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+    for (const ProtobufCFieldDescriptor *f = d->fields; f && f < d->fields + d->n_fields; f++) {
         const ProtobufCBinaryData *text = (const void *)((const char *)q->msg + f->offset);
         if (!x->only_ours && f->type == PROTOBUF_C_TYPE_BYTES && strcmp(f->name, "key") != 0 &&
             strcmp(f->name, "range_end") != 0 && !utf8_valid(pb_slice(*text)))
@@ -190,7 +190,7 @@ static int check_fields(const ProtobufCMessage *m)
     const ProtobufCMessageDescriptor *d = m->descriptor;
     int r = 0;
 
-    for (const ProtobufCFieldDescriptor *f = d->fields; f < d->fields + d->n_fields; f++) {
+    for (const ProtobufCFieldDescriptor *f = d->fields; f && f < d->fields + d->n_fields; f++) {
         const void *field = (const char *)m + f->offset;
         const void *quantifier = (const char *)m + f->quantifier_offset;
         if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF && *(const uint32_t *)quantifier != f->id)

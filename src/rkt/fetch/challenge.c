@@ -110,7 +110,8 @@ int challenge_parse(struct arena *a, struct slice header, struct challenge *ret)
         int r = take_parameters(a, &c, &one);
         if (r == -ENOMEM)
             return r;
-        if (r == 0 && one.kind > ret->kind && (one.kind != CHALLENGE_BEARER || one.realm))
+        if (r == 0 && one.kind > ret->kind &&
+            (one.kind != CHALLENGE_BEARER || (one.realm && *one.realm)))
             *ret = one;
         /* Something like "Negotiate abc==" or an end: no way on that is worth guessing. */
         if (r < 0 || c.p == c.end || (c.p == after && !is_token(*c.p)))

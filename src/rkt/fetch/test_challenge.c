@@ -28,6 +28,7 @@ static void challenges_are_read(void **state)
         {"Digest qop=\"auth\", Basic realm=y", CHALLENGE_BASIC, "y", NULL, NULL},
         {"Basic realm=y, Negotiate abc==", CHALLENGE_BASIC, "y", NULL, NULL},
         {"Bearer service=\"s\"", CHALLENGE_NONE, NULL, NULL, NULL}, /* nowhere to go */
+        {"Bearer realm=\"\"", CHALLENGE_NONE, NULL, NULL, NULL},
         {"Bearer realm=\"https://a", CHALLENGE_NONE, NULL, NULL, NULL},
         {"", CHALLENGE_NONE, NULL, NULL, NULL},
         {"\"", CHALLENGE_NONE, NULL, NULL, NULL},

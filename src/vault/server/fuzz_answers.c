@@ -65,7 +65,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         w = begin();
     for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
         answers = slice_of(data, size);
-        assert(call(w, w->root, "POST", calls[i].path, calls[i].body) != 500);
+        /* Vault has the status 500 for this refusal. Any other is a fault of ours. */
+        if (call(w, w->root, "POST", calls[i].path, calls[i].body) == 500)
+            assert(strstr(text(json_text(&w->arena, w->body)), "not part of required org"));
         arena_reset(&w->arena);
     }
     return 0;
