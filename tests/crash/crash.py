@@ -32,6 +32,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 import grpc  # noqa: E402
 
 from harness.api import Api, cmp, op_del, op_put  # noqa: E402
+from harness.seed import seed_from  # noqa: E402
 from harness.server import Server  # noqa: E402
 
 KEYS_PER_WRITER = 20
@@ -277,7 +278,7 @@ def run(args):
 def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--rounds", type=int, default=60)
-    parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=seed_from())
     parser.add_argument("--writers", type=int, default=6)
     parser.add_argument("--report", help="write a JSON summary here")
     parser.add_argument("--keep", action="store_true", help="keep the data directory")

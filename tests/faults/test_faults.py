@@ -1,7 +1,6 @@
 """Clusters of processes that suffer, as long as FAULTS_SECONDS says: new lives, with the seeds from FAULTS_SEED on."""
 import os
 import pathlib
-import random
 import subprocess
 import sys
 
@@ -9,10 +8,11 @@ import pytest
 
 from faults.lab import why_not
 from harness.marks import needs_ours
+from harness.seed import seed_from
 
 LIFE_S = 40
 SECONDS = int(os.environ.get("FAULTS_SECONDS", "120"))
-SEED = int(os.environ.get("FAULTS_SEED") or random.SystemRandom().randrange(1 << 20))
+SEED = seed_from("FAULTS_SEED")
 SEEDS = range(SEED, SEED + max(1, round(SECONDS / LIFE_S)))
 
 

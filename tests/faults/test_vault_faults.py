@@ -1,7 +1,6 @@
 """Clusters of vault under faults. Each fault comes once, or again and again for VAULT_FAULTS_SECONDS."""
 import os
 import pathlib
-import random
 import subprocess
 import sys
 
@@ -10,10 +9,11 @@ import pytest
 from faults.lab import why_not
 from harness.marks import needs_ours
 from harness.postgres import binaries
+from harness.seed import seed_from
 from harness.vault import vault_binary
 
 SECONDS = os.environ.get("VAULT_FAULTS_SECONDS", "0")
-SEED = os.environ.get("FAULTS_SEED") or str(random.SystemRandom().randrange(1 << 20))
+SEED = str(seed_from("FAULTS_SEED"))
 
 
 @pytest.mark.skipif(why_not() is not None, reason=f"no network of its own: {why_not()}")

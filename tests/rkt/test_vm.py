@@ -138,7 +138,7 @@ def test_apps_share_a_volume_become_ready_and_stop_in_time(rkt, pods):
 @boots
 @pytest.mark.slow
 def test_bytes_pass_unchanged_and_a_kill_for_memory_is_explained(rkt, pods):
-    data = random.randbytes(3 << 20)
+    data = random.Random(1).randbytes(3 << 20)
     argv = rkt.argv("run", "--insecure-options=image", "--net=none", "--interactive", KVM,
                     *pods.app("cat; exec dd if=/dev/zero of=/dev/null bs=64M count=1", "--memory=16Mi"))
     done = subprocess.run(argv, input=data, capture_output=True, timeout=GUEST_TIMEOUT_S)

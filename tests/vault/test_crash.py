@@ -10,10 +10,11 @@ import time
 
 import pytest
 
+from harness.seed import seed_from
 from harness.wait import until
 
 ROUNDS = int(os.environ.get("VAULT_CRASH_ROUNDS", "10"))
-SEED = int(os.environ.get("VAULT_CRASH_SEED", random.randrange(1 << 32)))
+SEED = seed_from("VAULT_CRASH_SEED")
 SHORT_TTL_S = 3
 EXPIRY_LATE_S = 20
 
