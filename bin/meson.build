@@ -87,6 +87,7 @@ if get_option('tests')
     link_args: engine_static ? ['-static-pie'] : []) # tests/rkt/test_engine_crash.py
   executable('rkt-probe', '../tests/rkt/probe.c', include_directories: inc, override_options: ['b_sanitize=none'],
     link_args: ['-static']) # tries to break out of a pod: tests/rkt/test_escape.py
+  executable('net_try', '../src/rkt/net/net_try.c', dependencies: dep_rkt_net, include_directories: inc, link_args: static_link)
   executable('mock-machine', '../tests/tools/locksmith/mock.c', dependencies: [dep_base, dep_systemd], include_directories: inc)
   executable('runner-call', '../tests/runner/call.c', dependencies: dep_runner, include_directories: inc)
   executable('store-put', '../tests/etcd/store_put.c', dependencies: dep_etcd_store, include_directories: inc)

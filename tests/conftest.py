@@ -3,6 +3,7 @@ build/bin/etcd); with Debian's /usr/bin/etcd the same tests check themselves aga
 import os
 import pathlib
 import sys
+import zlib
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 # subprocess forks to start a program as another user. gRPC would stop its threads for that, and start them in the child too.
@@ -35,7 +36,14 @@ def pytest_collect_file(file_path):
         pytest.exit(f"no etcd at {etcd_binary()}: ./dev build makes it, ETCD_BIN names another", 2)
 
 
+def in_shard(path):
+    """With TEST_SHARD=2of3, a third of the files run. The name decides, so a new file moves no other."""
+    number, count = map(int, (os.environ.get("TEST_SHARD") or "1of1").split("of"))
+    return zlib.crc32(path.name.encode()) % count == number - 1
+
+
 def pytest_collection_modifyitems(items):
+    items[:] = [item for item in items if in_shard(item.path)]
     items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
     for item in items:
         if (mark := item.get_closest_marker("no_sanitizer")) and sanitized():

@@ -1,17 +1,23 @@
 # The programs of the unit tests and fuzz targets that lib/ and src/ have listed.
 #
-# `./dev test PART` builds the target unit-PART and runs the suite part-PART. A module that is not named here is in lib.
-part_of = {
-  'etcd': 'etcd', 'etcdctl': 'etcd', 'etcdutl': 'etcd', 'raft': 'etcd', 'wal': 'etcd',
-  'vault': 'vault',
-  'rkt': 'rkt',
-  'confd': 'tools', 'consul-template': 'tools', 'locksmith': 'tools', 'announce': 'tools',
-  'skydns': 'skydns', 'vulcand': 'vulcand', 'flannel': 'flannel',
-  'runner': 'check', 'check': 'check',
-  'drill': 'drill',
-  'plan': 'plan',
-  'fleet': 'fleet', 'stead': 'stead',
-}
+# A directory here is a part of the product if its meson.build sets these variables. Scripts read them too, before there is a
+# build, so each is one line with words between quotes.
+#
+#   part_modules     its directories in lib/ and src/; those that no part names belong to the part lib
+#   part_tests       its directories of end-to-end tests
+#   part_programs    what those tests need of build/bin, as shell patterns
+#   part_needs_root  set if they run through sudo
+#
+# `./dev test PART` builds those programs and the target unit-PART, and runs those tests and the suite part-PART.
+part_of = {}
+foreach path : run_command('sh', '-c', 'cd "$0" && grep -l ^part_modules */meson.build', meson.current_source_dir(),
+                           check: true).stdout().split()
+  part = path.split('/')[0]
+  subdir(part)
+  foreach module : part_modules.split()
+    part_of += {module: part}
+  endforeach
+endforeach
 # These take several seconds, so `./dev test` leaves them to `./dev test full`.
 slow_tests = [
   'db', 'install', 'jwt', 'peers', 'peers_upstream', 'server', 'sim', 'sim_fresh', 'sim_replay', 'snapshot', 'wal', 'wal_crash',
@@ -47,8 +53,9 @@ if get_option('tests')
   endforeach
 endif
 if get_option('fuzzers')
+  fuzzers = []
   foreach f : fuzz_targets
-    executable('fuzz_' + f[1], f[2], dependencies: f[3], include_directories: inc,
-               link_args: ['-fsanitize=fuzzer'])
+    fuzzers += executable('fuzz_' + f[1], f[2], dependencies: f[3], include_directories: inc, link_args: ['-fsanitize=fuzzer'])
   endforeach
+  alias_target('fuzzers', fuzzers)
 endif

@@ -23,7 +23,7 @@ from harness.mounts import OWN_MOUNTS
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("RKT_BIN", ROOT / "build/bin/rkt")).resolve().parents[1]
-TRY = BUILD / "src/rkt/net/net_try"
+TRY = BUILD / "bin/net_try"
 OURS = BUILD / "bin/rkt-plugins"
 THEIRS = pathlib.Path("/usr/lib/cni")
 TIMEOUT_S = 60

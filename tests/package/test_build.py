@@ -43,5 +43,5 @@ def test_meson_installs_without_test_libraries(builder):
     builder.shell.section("Without packages")
     builder.sh("test -f /usr/local/share/doc/stead/docs/formats/wal.md")
     builder.sh("grep -x 'ExecStart=/usr/local/libexec/stead/bin/etcd .*' /usr/local/lib/systemd/system/stead-etcd.service")
-    builder.sh(f"ninja -C {CHECKOUT}/build uninstall")
+    builder.sh(f"ninja -C {CHECKOUT}/build-local uninstall")
     assert builder.sh("find /usr/local -ipath '*stead*' ! -type d") == ""

@@ -20,14 +20,14 @@ PYTEST_SELECTS_NOTHING = "run_pytest() { return 5; }; "
     (PYTEST_SELECTS_NOTHING + "parts build '' 'slow and no_sanitizer' vault", 0),
 ])
 def test_failures_are_counted(tmp_path, phases, failed):
-    script = f'source ./dev --help; source scripts/test-phases; REPORTS=$1; {{ {phases}; }} || true; scripts/count-tests "$1"'
+    script = f'source ./dev --help; REPORTS=$1; {{ {phases}; }} || true; scripts/count-tests "$1"'
     done = subprocess.run(["bash", "-c", script, "bash", tmp_path], cwd=ROOT, capture_output=True, text=True)
     assert (done.stdout.splitlines()[-1], done.returncode) == (f"0 passed, {failed} failed", min(failed, 1)), done.stderr
 
 
 def test_a_queue_runs_each_script_once_and_two_at_a_time(tmp_path):
     """The first two scripts need each other: a named pipe opens only when both ends do."""
-    script = """source ./dev --help; source scripts/test-phases; REPORTS=$1; cd "$1"; mkfifo pipe
+    script = """source ./dev --help; REPORTS=$1; cd "$1"; mkfifo pipe
         queue 2 'echo one >pipe' 'cat pipe >>ran' 'echo two >>ran' "echo 'three  $' >>ran\""""
     subprocess.run(["bash", "-c", script, "bash", tmp_path], cwd=ROOT, capture_output=True, check=True, timeout=60)
     assert sorted((tmp_path / "ran").read_text().splitlines()) == ["one", "three  $", "two"]
@@ -42,12 +42,40 @@ def test_a_test_that_was_interrupted_by_the_time_limit_does_not_count_as_passed(
 
 def test_no_phase_begins_after_ctrl_c(tmp_path):
     """The runner signals the process group, as a terminal does. Like pytest, it catches the signal and exits with a status."""
-    script = """source ./dev --help; source scripts/test-phases; BUILD_DIR=$1 ISOLATED=(env)
+    script = """source ./dev --help; BUILD_DIR=$1 ISOLATED=(env)
         runner() { bash -c 'trap "exit 2" INT; kill -INT 0; sleep 60'; }
         phase_first() { together 'phase one runner; phase two touch "$BUILD_DIR/ran"'; }
         phase_second() { phase three touch "$BUILD_DIR/ran"; }
-        test_phases first second"""
+        begin_reports; test_phases first second"""
     done = subprocess.run(["env", "--default-signal=INT", "bash", "-c", script, "bash", tmp_path], cwd=ROOT,
                           start_new_session=True, capture_output=True, text=True)
     assert not (tmp_path / "ran").exists()
     assert (done.stderr.splitlines()[-1], done.returncode) == (f"dev: interrupted; the logs are in {tmp_path}/reports", -signal.SIGINT)
+
+
+def in_dev(script, *arguments):
+    return subprocess.run(["bash", "-c", f"source ./dev --help >/dev/null; {script}", "bash", *arguments], cwd=ROOT,
+                          capture_output=True, text=True, timeout=60)
+
+
+def test_phases_are_packed_by_the_table(tmp_path):
+    """The two that share the machine need each other: a named pipe opens only when both ends do."""
+    (tmp_path / "costs").write_text("# comment\n\nshort 1 1 1 build-x -\nlong-* 9 1 3 build-x -\n* 5 2 4 - -\n")
+    done = in_dev("""REPORTS=$1 COSTS=costs JOBS=4; cd "$1"; mkfifo pipe
+        build_x() { echo build >>ran; }
+        phase_alone() { echo "alone $WORKERS" >>ran; }
+        phase_long() { echo "long $WORKERS $SHARD" >pipe; }
+        phase_short() { cat pipe >>ran; }
+        pack short long-2of3 alone""", tmp_path)
+    assert (tmp_path / "ran").read_text().splitlines() == ["build", "alone 8", "long 6 2of3"], done.stderr
+
+
+@pytest.mark.parametrize("ci, status", [("", 0), ("true", 1)])
+def test_a_server_that_cannot_be_fetched_fails_ci(tmp_path, ci, status):
+    done = in_dev('CI=$2 ROOT=$1 PEER_NGINX=$1/none; unpack() { false; }; need_nginx && true', tmp_path, ci)
+    assert done.returncode == status and "could not fetch nginx" in done.stderr
+
+
+@pytest.mark.parametrize("name", ["peers-4of3", "peers-0of3", "crash-1of2", "none-asan"])
+def test_a_phase_that_would_run_nothing_is_refused(name):
+    assert in_dev('check_arguments test "$1"', name).returncode == 3

@@ -16,9 +16,4 @@ fuzz_targets += [
   ['rkt', 'rkt_net_result', files('fuzz_result.c'), dep_rkt_net],
 ]
 
-if get_option('tests')
-  executable('net_try', 'net_try.c', dependencies: dep_rkt_net, include_directories: inc,
-    link_args: get_option('b_sanitize') == 'none' ? ['-static'] : [])
-endif
-
 subdir('plugins')

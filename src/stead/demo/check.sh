@@ -4,6 +4,7 @@
 # has a fault that hides in an included file. It changes nothing outside its directory. Exit status 0 when every check held.
 #
 # usage: stead demo check [--keep]
+# Programs: stead-check stead-runner
 
 # Conditions are called through check.
 # shellcheck disable=SC2317

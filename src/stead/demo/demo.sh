@@ -6,6 +6,8 @@
 # usage: stead demo [etcd|vault|rkt|tools|net|check|plan|drill|fleet|trust|kubernetes] [--keep] [--web]
 
 HERE=$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")
+# The parts that run unless one is named. ./dev demo reads this line, and the line "Programs:" of each part.
+PARTS=(etcd vault rkt tools net check plan drill)
 
 case ${1:-} in
 etcd | vault | rkt | tools | net | check | plan | drill | fleet | trust | kubernetes) exec "$HERE/stead-demo-$1" "${@:2}" ;;
@@ -37,13 +39,8 @@ TEXT
 esac
 
 failed=0
-"$HERE/stead-demo-etcd" "$@" || failed=1
-"$HERE/stead-demo-vault" "$@" || failed=1
-"$HERE/stead-demo-rkt" "$@" || failed=1
-"$HERE/stead-demo-tools" "$@" || failed=1
-"$HERE/stead-demo-net" "$@" || failed=1
-"$HERE/stead-demo-check" "$@" || failed=1
-"$HERE/stead-demo-plan" "$@" || failed=1
-"$HERE/stead-demo-drill" "$@" || failed=1
+for part in "${PARTS[@]}"; do
+    "$HERE/stead-demo-$part" "$@" || failed=1
+done
 printf '\n%s\n' "'stead demo fleet' shows all parts as one system on four machines. It needs root, and two minutes."
 exit $failed

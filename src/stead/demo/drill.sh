@@ -4,6 +4,7 @@
 # becomes the draft of a postmortem. Exit status 0 when every check held.
 #
 # usage: stead demo drill [--keep]
+# Programs: stead-drill stead-runner etcd etcdctl
 
 # Conditions are called through check.
 # shellcheck disable=SC2317

@@ -5,6 +5,7 @@
 # the answers, and cleans up. Exit status 0 when every check held.
 #
 # usage: stead demo etcd [--keep]
+# Programs: etcd etcdctl etcdutl
 # ETCD_BIN and OUR_ETCDCTL name other programs to show than the ones installed beside this one.
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"

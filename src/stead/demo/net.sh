@@ -5,6 +5,7 @@
 # machine's network, /run and /var/lib stay as they are. Exit status 0 when every check held.
 #
 # usage: stead demo net [--keep]
+# Programs: etcd etcdctl rkt rkt-full rkt-stage1 rkt-plugins/* announce flanneld skydns vulcand vctl
 
 # Conditions are called through check, and some quoted scripts are for another shell.
 # shellcheck disable=SC2317,SC2016

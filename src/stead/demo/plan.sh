@@ -5,6 +5,7 @@
 # Without it, curl sends the requests that tofu would send. Exit status 0 when every check held.
 #
 # usage: stead demo plan [--keep]
+# Programs: stead-plan vault
 # TOFU_BIN names the tofu to use. If it is empty, none is used.
 
 # Most functions are called through show and check.

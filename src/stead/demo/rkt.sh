@@ -6,6 +6,7 @@
 # loopback. Exit status 0 when every check held.
 #
 # usage: stead demo rkt [--keep]
+# Programs: rkt rkt-full rkt-stage1 rkt-stage1-kvm rkt-plugins/*
 # RKT_BIN names another program to show than the one installed beside this one, PEER_REGISTRY the registry's program, and
 # PEER_KERNEL the virtual machine's kernel in place of one in /boot.
 

@@ -5,6 +5,7 @@
 # every command with its answer, checks the answers, and cleans up. Exit status 0 when every check held.
 #
 # usage: stead demo tools [--keep]
+# Programs: etcd etcdctl vault confd consul-template locksmith*
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
 

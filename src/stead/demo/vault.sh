@@ -6,6 +6,7 @@
 # check held.
 #
 # usage: stead demo vault [--keep] [--web]
+# Programs: vault vault-agent
 # VAULT_BIN names another program to show than the one installed beside this one.
 
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"

@@ -1,0 +1,5 @@
+# The part rkt. tests/meson.build explains these lines.
+part_modules = 'rkt'
+part_tests = 'rkt'
+part_programs = 'rkt* stead* announce etcd* net_try'
+part_needs_root = 'yes'
