@@ -18,7 +18,7 @@ add_project_arguments(cc.get_supported_arguments(
   '-Wcast-qual', '-Wpointer-arith', '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wundef',
   '-Wno-unused-parameter', '-Wno-missing-field-initializers', '-Wno-pedantic',
   '-ftrivial-auto-var-init=zero'), language: 'c')
-if cc.get_id() == 'gcc' # See scripts/precompile. The few targets with flags of their own cannot use its header.
+if cc.get_id() == 'gcc' # See scripts/compile. The few targets with flags of their own cannot use its header.
   add_project_arguments('-fpch-deps', '-Wno-invalid-pch', language: 'c')
 endif
 if get_option('b_sanitize') == 'none' and get_option('optimization') != '0'

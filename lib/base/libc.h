@@ -1,6 +1,6 @@
 /*
  * The headers of the C library that most sources need. The build includes this file before all
- * others, so that scripts/precompile can spare gcc from parsing them once for each source. Larger
+ * others, so that scripts/compile can spare gcc from parsing them once for each source. Larger
  * headers, such as OpenSSL's, cost more to load in every source than they save in a few.
  */
 #ifndef BASE_LIBC_H

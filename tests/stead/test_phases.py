@@ -16,6 +16,8 @@ PYTEST_SELECTS_NOTHING = "run_pytest() { return 5; }; "
     ("together 'echo $NOT_SET; phase one true' 'phase two true'", 1),
     ("queue 2 'phase one false' 'phase two false' 'phase three true' 'phase four false'", 3),
     ("queue 1 'kill -KILL $BASHPID' 'phase two false'", 2),
+    ("touch $1/build.log; build_once build true && phase one true", 1),  # The shell that began this build was killed.
+    ("build_plain() { :; }; scripts/conda-peers() { :; }; need_prometheus() { die no; }; run_named peers", 1),
     (PYTEST_SELECTS_NOTHING + "parts build '' 'not slow' vault", 1),
     (PYTEST_SELECTS_NOTHING + "parts build '' 'slow and no_sanitizer' vault", 0),
 ])
@@ -74,6 +76,15 @@ def test_phases_are_packed_by_the_table(tmp_path):
 def test_a_server_that_cannot_be_fetched_fails_ci(tmp_path, ci, status):
     done = in_dev('CI=$2 ROOT=$1 PEER_NGINX=$1/none; unpack() { false; }; need_nginx && true', tmp_path, ci)
     assert done.returncode == status and "could not fetch nginx" in done.stderr
+
+
+def test_the_build_ends_when_an_installation_beside_it_fails(tmp_path):
+    """A process that was left would keep the standard error open until the time limit."""
+    done = in_dev("""BUILD_DIR=$1; mkfifo "$1/begun"; exec 7>&2; need() { :; }
+        build_plain() { sh -c 'echo >"$0/begun"; exec sleep 100' "$BUILD_DIR"; }
+        verb_setup() { read -r <"$BUILD_DIR/begun"; die "no mirror"; }
+        verb_test""", tmp_path)
+    assert done.returncode == 1 and "no mirror" in done.stderr
 
 
 @pytest.mark.parametrize("name", ["peers-4of3", "peers-0of3", "crash-1of2", "none-asan"])
