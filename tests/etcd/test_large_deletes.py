@@ -1,4 +1,5 @@
 """A large delete is answered at once and writes its tombstones afterwards. Clients can tell only by the time that it saves."""
+import functools
 import signal
 import time
 
@@ -21,10 +22,17 @@ ARGS = [f"--max-txn-ops={BATCH}"]
 WAYS = pytest.mark.parametrize("way", ["range", "lease"])
 
 
+@functools.cache
+def batches():
+    """Python takes longer to build these than the server to apply them."""
+    return [message("etcdserverpb.TxnRequest")(success=[op_put(key, b"old", lease=LEASE) for key in KEYS[at:at + BATCH]])
+            for at in range(0, len(KEYS), BATCH)]
+
+
 def fill(server):
     server.api.LeaseGrant(ID=LEASE, TTL=3600)
-    for at in range(0, len(KEYS), BATCH):
-        server.api.txn(then=[op_put(key, b"old", lease=LEASE) for key in KEYS[at:at + BATCH]])
+    for batch in batches():
+        server.api.Txn(batch)
     return server
 
 
