@@ -47,7 +47,7 @@ class Clients:
         self.written = []
         self.wrote_at = dict.fromkeys(w.nodes, 0.0)  # When the last acknowledged write at each node began.
         self.versions, self.newest, self.swaps, self.reads = {}, 0, 0, 0
-        self.logins, self.users, self.renewals = {}, [], 0
+        self.logins, self.users, self.renewals, self.failed_creds = {}, [], 0, 0
         self.done = threading.Event()
         steps = [(0.05, step, node) for node in w.nodes for step in (self.write, self.swap, self.read)]
         steps += [(0.1, self.log_in), (0.2, self.take_user), (0.05, self.renew), (0.3, self.look_at_users)]
@@ -140,6 +140,7 @@ class Clients:
         role, began = self.rng.choice(["short", "short", "short", "long"]), time.monotonic()
         answer = self.any_node().ask("GET", f"db/creds/{role}")
         if not answer or answer.status != 200:
+            self.failed_creds += 1
             return
         self.users.append(User(answer.data["username"], answer.json["lease_id"], began + answer.json["lease_duration"] - ROUNDING_S,
                                self.rng.randrange(6) if role == "short" else 0))
@@ -183,6 +184,7 @@ class Clients:
             until(lambda: not names & self.existing_users(), PATIENCE_S, 0.2)
         except AssertionError:
             raise AssertionError(f"users have outlived their leases: {names & self.existing_users()}") from None
+        assert len(self.existing_users()) <= self.failed_creds, "more users are left than requests for them have failed"
 
     def check_writes(self):
         """At each node, because standbys read their own stores."""
