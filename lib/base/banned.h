@@ -1,6 +1,6 @@
 /*
  * Calls that write without a bound, hide errors or keep state behind the caller's back are compile
- * errors everywhere (the build includes this file first). Each has a replacement in base/.
+ * errors everywhere (the build includes this file in every source). base/ has their replacements.
  */
 #ifndef BASE_BANNED_H
 #define BASE_BANNED_H

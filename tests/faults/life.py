@@ -1,8 +1,12 @@
 #!/usr/bin/python3
 """life.py SEED [SECONDS]: a cluster suffers, in an order that the seed gives, while clients write, read and watch.
 
-An even seed makes three members, an odd one five. At the end all members must be equal, and every answer that any
-client got must be true. Needs root. The network is a namespace of its own, which ends with the program.
+An even seed makes three members, an odd one five. Needs root. The network is a namespace of its own, which ends with the program.
+
+At the end, writes succeed and all members have the same hash. Every acknowledged write is in the history at the revision that its
+response named, the responses are linearizable, and no client saw half a transaction. Each watch has seen every event once and in order,
+and no lease expired sooner than its last renewal promised. Slowness is no failure, unless the cluster has not recovered after two minutes.
+The same seed brings the same faults, though not at the same moments.
 """
 import contextlib
 import pathlib

@@ -3,6 +3,10 @@
 
 Each fault comes once, in an order that the seed gives, and then again until SECONDS are over. With SECONDS there are more kinds of
 faults. A fault lasts until the cluster has done what it should. Needs root and PostgreSQL.
+
+Every acknowledged write has to be there, and no read is older than a write that was acknowledged before it began. No version of a
+secret is given twice, and a secret id for one use logs in at most once. A database user exists exactly until its lease expires. A marker
+secret, the root token and the key share are in no packet between the servers, and in none of their files.
 """
 import base64
 import contextlib

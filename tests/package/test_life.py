@@ -1,5 +1,8 @@
 """The life of the packages that test_build.py made last, on a machine with systemd: the guide from installing to
-purging, section by section, and between the sections what it promises."""
+purging, section by section, and between the sections what it promises.
+
+The upgrade goes to the same programs under a later version number, so it tests what the packages do to services. The packages stay
+in /var/cache/stead, so this file can run alone."""
 import contextlib
 import itertools
 import json

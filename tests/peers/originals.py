@@ -1,4 +1,21 @@
-"""Finds the original programs, and starts the original Vault with nothing that reports to anybody."""
+"""Finds the original programs, and starts the original Vault with nothing that reports to anybody.
+
+scripts/conda-peers installs some of them, and ./dev unpacks Debian's Prometheus. These variables name the others:
+
+  PEER_ETCD, PEER_ETCDCTL             one release from 3.4 to 3.7, built with Go 1.19 or later
+  PEER_ETCD_3_6, PEER_ETCD_3_7        those releases of etcd
+  PEER_STEAD_ETCD                     the etcd of stead 0.2
+  PEER_CONSUL_TEMPLATE, PEER_CONFD    consul-template 0.41.1 and confd 0.17
+  PEER_SKYDNS, PEER_COREDNS, PEER_VULCAND, PEER_VCTL, PEER_FLANNELD
+  PEER_CONTAINERD                     containerd 1.6, with its shim beside it. It needs root, version 1 of cgroups, and kubelet and
+                                      Kubernetes' other programs beside PEER_KUBE_APISERVER.
+  PEER_CRITEST, PEER_CRITEST_MIRROR   critest 1.34, and the root directory of a docker-registry with its images
+  PEER_PODMAN, PEER_COSIGN            podman 4.3 and cosign 3
+  PEER_CHAOS                          `chaos` of Chaos Toolkit 1.19, installed with jsonpath2
+  PEER_GOSS, PEER_GOSS_SOURCE         Goss 0.4.9, and a checkout of it for its own tests
+  PEER_BASELINES                      a directory with dev-sec's linux-, ssh-, nginx- and postgres-baseline and cis-dil-benchmark
+  PEER_EVENT_LOGS                     a directory of firmware's binary event logs with SHA-256, as tpm2-tools and Keylime have them
+"""
 import os
 import re
 import subprocess
