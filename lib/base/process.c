@@ -5,6 +5,8 @@
 #include <signal.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
@@ -371,4 +373,31 @@ int process_run(const struct process_conf *c, const struct process_limits *limit
         discard_later_output(capture.fd);
     ret->truncated = capture.truncated;
     return ret->status < 0 ? err_set(e, ret->status, "wait for %s", c->argv[0]) : 0;
+}
+
+/*
+ * The calling process.
+ */
+
+int process_catch_signals(const int *numbers, size_t n, int flags)
+{
+    sigset_t set;
+
+    sigemptyset(&set);
+    for (size_t i = 0; i < n; i++)
+        if (numbers[i] > 0)
+            sigaddset(&set, numbers[i]);
+    sigprocmask(SIG_BLOCK, &set, NULL);
+    const int fd = signalfd(-1, &set, SFD_CLOEXEC | flags);
+    return fd < 0 ? -errno : fd;
+}
+
+void process_raise_file_limit(void)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
+        limit.rlim_cur = limit.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &limit);
+    }
 }

@@ -1,5 +1,6 @@
 /*
- * process: starts a program as a child process, and waits for it or stops it.
+ * process: starts a program as a child process, and waits for it or stops it. The last two
+ * functions set up the calling process instead.
  *
  * A child starts with no signal blocked and with SIGPIPE at its default, which our programs ignore
  * and a pipeline needs. With a configuration that names only the program, the child has our
@@ -86,5 +87,14 @@ struct process_result {
  */
 int process_run(const struct process_conf *c, const struct process_limits *limits, struct buf *out,
                 struct process_result *ret, struct err *e);
+
+/* Blocks the n signals in the calling thread and in those that it starts later. Numbers below 1 are
+ * skipped. flags is 0 or SFD_NONBLOCK. Returns a close-on-exec signalfd(2) for them, which the
+ * caller closes, or a negated errno. */
+int process_catch_signals(const int *numbers, size_t n, int flags);
+
+/* Raises the soft limit on open files to the hard one if it can, because a server needs more than
+ * the usual 1,024. Children inherit it. */
+void process_raise_file_limit(void);
 
 #endif

@@ -8,6 +8,7 @@
 #include <poll.h>
 #include <pthread.h>
 #include <signal.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 
 #include "base/clock.h"
@@ -214,6 +215,22 @@ static void the_status_is_known_in_a_program_that_inherited_an_ignored_sigchld(v
     assert_int_equal(process_exit_code(result.status), 3);
 }
 
+static void a_caught_signal_is_read_from_the_descriptor(void **state)
+{
+    static const int caught[] = {0, -1, SIGUSR2};
+    struct signalfd_siginfo info = {0};
+    sigset_t before;
+
+    sigprocmask(SIG_BLOCK, NULL, &before);
+    cleanup_close int fd = process_catch_signals(caught, ARRAY_LEN(caught), SFD_NONBLOCK);
+    assert_int_equal(fcntl(fd, F_GETFD), FD_CLOEXEC);
+    assert_true(fcntl(fd, F_GETFL) & O_NONBLOCK);
+    assert_int_equal(raise(SIGUSR2), 0);
+    assert_int_equal(read(fd, &info, sizeof info), sizeof info);
+    assert_int_equal(info.ssi_signo, SIGUSR2);
+    sigprocmask(SIG_SETMASK, &before, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -227,6 +244,7 @@ int main(void)
         cmocka_unit_test(a_child_that_ignores_the_signal_is_killed_after_the_grace),
         cmocka_unit_test(a_child_can_end_with_its_parent),
         cmocka_unit_test(the_status_is_known_in_a_program_that_inherited_an_ignored_sigchld),
+        cmocka_unit_test(a_caught_signal_is_read_from_the_descriptor),
     };
 
     (void)signal(SIGPIPE, SIG_IGN); /* The programs do this too. */

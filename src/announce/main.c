@@ -244,21 +244,9 @@ static int supervise(struct announcer *a)
     return a->gave_up ? 1 : process_exit_code(status);
 }
 
-static int catch_signals(void)
-{
-    static const int caught[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGCHLD};
-    sigset_t set;
-
-    sigemptyset(&set);
-    for (size_t i = 0; i < ARRAY_LEN(caught); i++)
-        sigaddset(&set, caught[i]);
-    if (sigprocmask(SIG_BLOCK, &set, NULL) < 0 || signal(SIGPIPE, SIG_IGN) == SIG_ERR)
-        return -1;
-    return signalfd(-1, &set, SFD_CLOEXEC);
-}
-
 static int start(struct announcer *a, struct err *e)
 {
+    static const int caught[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGCHLD};
     const struct conf *c = &a->conf;
     const struct client_conf client = {.endpoints = (const char *const *)c->endpoints,
                                        .dial_timeout_ns = TIMEOUT_NS,
@@ -279,9 +267,10 @@ static int start(struct announcer *a, struct err *e)
     if (r < 0)
         return r;
     unsetenv("ANNOUNCE_PASSWORD"); /* The command has no need of it. */
-    a->signals = catch_signals();
+    (void)signal(SIGPIPE, SIG_IGN);
+    a->signals = process_catch_signals(caught, ARRAY_LEN(caught), 0);
     if (a->signals < 0)
-        return err_set(e, -errno, "catch signals");
+        return err_set(e, a->signals, "catch signals");
     const struct process_conf command = {.argv = a->pod.command ?: (const char *const *)c->command,
                                          .inherit_stdin = true,
                                          .inherit_fds = true,

@@ -9,6 +9,7 @@
 #include "base/help.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "confd/round.h"
 #include "confd/view.h"
 
@@ -214,18 +215,6 @@ static int validate(struct confd *c, struct err *e)
  * The program.
  */
 
-static int catch_signals(void)
-{
-    sigset_t set;
-
-    sigemptyset(&set);
-    sigaddset(&set, SIGINT);
-    sigaddset(&set, SIGTERM);
-    sigprocmask(SIG_BLOCK, &set, NULL);
-    signal(SIGPIPE, SIG_IGN);
-    return signalfd(-1, &set, SFD_CLOEXEC);
-}
-
 static void say_signal(int fd)
 {
     struct signalfd_siginfo info = {0};
@@ -265,6 +254,7 @@ static void print_help(void)
 
 int main(int argc, char **argv)
 {
+    static const int caught[] = {SIGINT, SIGTERM};
     struct confd *c = xcalloc(1, sizeof *c);
     struct opt_set set;
     struct err e = {0};
@@ -282,7 +272,8 @@ int main(int argc, char **argv)
         free(c);
         return r == ERR_USAGE ? 2 : 0;
     }
-    c->signals = catch_signals();
+    (void)signal(SIGPIPE, SIG_IGN);
+    c->signals = process_catch_signals(caught, ARRAY_LEN(caught), 0);
     arena_init(&c->arena, MEMORY_MAX);
     rounds_init(&c->rounds, &c->conf, c->signals);
     if (r == 0)

@@ -14,6 +14,7 @@
 #include "base/log_file.h"
 #include "base/log_syslog.h"
 #include "base/notify.h"
+#include "base/process.h"
 #include "consul-template/child.h"
 #include "consul-template/render.h"
 
@@ -269,29 +270,19 @@ static int tend_child(struct runner *r, struct err *e)
  * Signals.
  */
 
-static void catch_signal(sigset_t *set, int number)
-{
-    if (number <= 0)
-        return;
-    sigaddset(set, number);
-    sigprocmask(SIG_BLOCK, set, NULL);
-    /* A script's "&" has SIGINT ignored, and nohup SIGHUP: the child must not inherit that. */
-    signal(number, SIG_DFL);
-}
-
 static int catch_signals(const struct conf *c)
 {
-    static const int caught[] = {SIGINT,  SIGTERM,  SIGHUP,  SIGQUIT, SIGUSR1,
-                                 SIGUSR2, SIGWINCH, SIGALRM, SIGTTIN, SIGTTOU};
-    sigset_t set;
+    const int stop = conf_signal(c->kill_signal), reload = conf_signal(c->reload_signal);
+    const int caught[] = {SIGINT,   SIGTERM, SIGHUP,  SIGQUIT, SIGUSR1, SIGUSR2,
+                          SIGWINCH, SIGALRM, SIGTTIN, SIGTTOU, stop,    reload};
+    const int fd = process_catch_signals(caught, ARRAY_LEN(caught), 0);
 
-    sigemptyset(&set);
+    /* A script's "&" has SIGINT ignored, and nohup SIGHUP: the child must not inherit that. */
     for (size_t i = 0; i < ARRAY_LEN(caught); i++)
-        catch_signal(&set, caught[i]);
-    catch_signal(&set, conf_signal(c->kill_signal));
-    catch_signal(&set, conf_signal(c->reload_signal));
+        if (caught[i] > 0)
+            signal(caught[i], SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
-    return signalfd(-1, &set, SFD_CLOEXEC);
+    return fd;
 }
 
 /* What runner_run ends with, or GO_ON. */

@@ -2,12 +2,12 @@
 
 #include <poll.h>
 #include <signal.h>
-#include <sys/signalfd.h>
 
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "locksmith/coordinator.h"
 #include "locksmith/local.h"
 #include "locksmith/reboot.h"
@@ -420,17 +420,6 @@ static int listen(struct daemon *d, struct err *e)
     return r;
 }
 
-static int catch_signals(void)
-{
-    sigset_t set;
-
-    sigemptyset(&set);
-    sigaddset(&set, SIGINT);
-    sigaddset(&set, SIGTERM);
-    sigprocmask(SIG_BLOCK, &set, NULL);
-    return signalfd(-1, &set, SFD_CLOEXEC);
-}
-
 static int live(struct daemon *d, struct err *e)
 {
     int r = read_window(d, e);
@@ -456,6 +445,7 @@ static int live(struct daemon *d, struct err *e)
 
 int daemon_run(const struct conf *c)
 {
+    static const int caught[] = {SIGINT, SIGTERM};
     struct daemon d = {.conf = c, .coordinator = {.fd = -1}, .reboot = {.conf = c}};
     struct err e = {0};
 
@@ -468,7 +458,7 @@ int daemon_run(const struct conf *c)
         log_info(NAME, "Reboot strategy is \"off\" - locksmithd is exiting.");
         return 0;
     }
-    d.reboot.signals = catch_signals();
+    d.reboot.signals = process_catch_signals(caught, ARRAY_LEN(caught), 0);
     if (r == 0)
         r = live(&d, &e);
     if (r == -EINTR)

@@ -238,7 +238,7 @@ static int run(struct up *u)
 static int prepare(struct up *u, struct err *e)
 {
     struct place peer;
-    sigset_t mask;
+    static const int caught[] = {SIGINT, SIGTERM, SIGCHLD};
     int r = place_parse(u->conf.peer_url, &peer, e);
 
     if (r < 0)
@@ -251,13 +251,8 @@ static int prepare(struct up *u, struct err *e)
         (r = instances_prepare(&u->chosen, e)) < 0 ||
         (r = readiness_open(&u->ready_fd, &u->ready_name, e)) < 0)
         return r;
-    sigemptyset(&mask);
-    sigaddset(&mask, SIGINT);
-    sigaddset(&mask, SIGTERM);
-    sigaddset(&mask, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &mask, NULL);
-    u->signal_fd = signalfd(-1, &mask, SFD_NONBLOCK | SFD_CLOEXEC);
-    return u->signal_fd < 0 ? err_set(e, -errno, "signalfd") : 0;
+    u->signal_fd = process_catch_signals(caught, ARRAY_LEN(caught), SFD_NONBLOCK);
+    return u->signal_fd < 0 ? err_set(e, u->signal_fd, "signalfd") : 0;
 }
 
 static void usage(void)
