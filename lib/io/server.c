@@ -433,7 +433,7 @@ void server_check_stopped(struct io_server *s)
 
 void io_server_stop(struct io_server *s, uint64_t grace_ms, void (*done)(void *ctx), void *ctx)
 {
-    assert(!s->stopping && done);
+    assert(!s->stopping);
     s->stopping = true;
     s->stop_ns = server_now_ns(s) + grace_ms * NS_PER_MS;
     s->stopped = done;

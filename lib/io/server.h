@@ -83,7 +83,7 @@ int io_port_reserve(uv_loop_t *loop, const char *host, uint16_t port, bool reuse
                     struct err *e);
 /* Stops accepting, sends GOAWAY, ends open calls with UNAVAILABLE "etcdserver: server stopped";
  * connections end when flushed or after grace_ms. done is called once nothing is left; then free.
- * Needed before free in any case, as handles close only while the loop runs. */
+ * Needed before free in any case, as handles close only while the loop runs. done may be NULL. */
 void io_server_stop(struct io_server *s, uint64_t grace_ms, void (*done)(void *ctx), void *ctx);
 void io_server_free(struct io_server *s);
 /* Something else than a request brought work in this turn of the loop: on_turn is called at its end

@@ -2,14 +2,13 @@
  */
 #include <fcntl.h>
 #include <malloc.h>
-#include <signal.h>
 #include <stdio.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/log.h"
 #include "base/map_fault.h"
+#include "base/process.h"
 #include "crypto/bcrypt.h"
 #include "etcd/api/gate.h"
 #include "etcd/api/api.h"
@@ -25,6 +24,7 @@
 #include "etcd/proxy/proxy_command.h"
 #include "etcd/server/server.h"
 #include "etcd/unit_status.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "io/tls.h"
 #include "wire/grpc/gateway.h"
@@ -50,7 +50,7 @@ extern char **environ;
 struct daemon {
     struct etcd_conf conf;
     struct opt_set opts;
-    uv_loop_t loop;
+    struct io_daemon daemon;
     struct server *server;
     struct io_server *io, *http_io, *metrics_io, *peer_io;
     struct grpc_methods *methods;
@@ -59,7 +59,6 @@ struct daemon {
     struct tls_context *peer_tls, *peer_client_tls; /* between members: as server, as client */
     struct endpoints *endpoints;
     struct unit_status status;
-    uv_signal_t signals[2];
     uv_timer_t tls_timer, log_timer;
     struct log_rotator rotator;
     bool told_to_end, ending;
@@ -223,17 +222,6 @@ static int setup_log(const struct etcd_conf *c, struct log_rotator *rotator, str
 static void on_log_timer(uv_timer_t *t)
 {
     log_rotator_step(&container_of(t, struct daemon, log_timer)->rotator);
-}
-
-/* Connections are bounded by our own limit, not by a low soft limit of the shell's. */
-static void raise_file_limit(void)
-{
-    struct rlimit l;
-
-    if (getrlimit(RLIMIT_NOFILE, &l) == 0 && l.rlim_cur < l.rlim_max) {
-        l.rlim_cur = l.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &l);
-    }
 }
 
 static bool wants_tls(const struct etcd_conf *c)
@@ -435,7 +423,7 @@ static struct io_server_conf io_conf(struct daemon *d)
     const struct etcd_conf *c = &d->conf;
 
     return (struct io_server_conf){
-        .loop = &d->loop,
+        .loop = &d->daemon.loop,
         .methods = d->methods,
         .http = endpoints_handle,
         .http_ctx = d->endpoints,
@@ -471,7 +459,7 @@ static int open_http(struct daemon *d, char **urls, http_handler *http, const ch
  * nothing said of it: then nobody can be added. */
 static int open_peer_io(struct daemon *d, struct err *e)
 {
-    struct io_server_conf ic = {.loop = &d->loop,
+    struct io_server_conf ic = {.loop = &d->daemon.loop,
                                 .endpoint = "peer",
                                 .privileged = true,
                                 .http = peer_pages_handle,
@@ -522,7 +510,7 @@ static void on_io_stopped(void *ctx)
     struct daemon *d = ctx;
 
     if (--d->io_stopping == 0)
-        uv_stop(&d->loop);
+        uv_stop(&d->daemon.loop);
 }
 
 /* The loop ends once all have let their connections go. */
@@ -547,9 +535,9 @@ static void end_with_grace(void *ctx)
         stop_io(d, STOP_GRACE_MS);
 }
 
-static void on_signal(uv_signal_t *sig, int number)
+static void on_stop(void *ctx, int number)
 {
-    struct daemon *d = sig->data;
+    struct daemon *d = ctx;
 
     if (d->ending || d->told_to_end)
         return;
@@ -560,19 +548,11 @@ static void on_signal(uv_signal_t *sig, int number)
     server_hand_over(d->server, end_with_grace, d);
 }
 
-static void watch_signals(struct daemon *d)
+static void watch_certificates(struct daemon *d)
 {
-    static const int numbers[] = {SIGINT, SIGTERM};
-
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        uv_signal_init(&d->loop, &d->signals[i]);
-        d->signals[i].data = d;
-        uv_signal_start(&d->signals[i], on_signal, numbers[i]);
-    }
-    signal(SIGPIPE, SIG_IGN);
     if (!d->tls && !d->peer_client_tls)
         return;
-    uv_timer_init(&d->loop, &d->tls_timer);
+    uv_timer_init(&d->daemon.loop, &d->tls_timer);
     d->tls_timer.data = d;
     uv_timer_start(&d->tls_timer, on_tls_timer, TLS_RELOAD_MS, TLS_RELOAD_MS);
 }
@@ -588,15 +568,16 @@ static void daemon_close(struct daemon *d)
     if (!d->ending)
         stop_io(d, 0); /* a start that failed */
     while (d->io_stopping)
-        uv_run(&d->loop, UV_RUN_ONCE);
+        uv_run(&d->daemon.loop, UV_RUN_ONCE);
     if (d->server)
         server_stop(d->server);
     io_server_free(d->peer_io);
     io_server_free(d->metrics_io);
     io_server_free(d->http_io);
     io_server_free(d->io);
-    uv_walk(&d->loop, close_handle, NULL);
-    uv_run(&d->loop, UV_RUN_DEFAULT);
+    io_daemon_release_signals(&d->daemon);
+    uv_walk(&d->daemon.loop, close_handle, NULL);
+    uv_run(&d->daemon.loop, UV_RUN_DEFAULT);
     unit_status_deinit(&d->status);
     endpoints_free(d->endpoints);
     need_leader_free(d->need_leader);
@@ -605,7 +586,7 @@ static void daemon_close(struct daemon *d)
     tls_context_free(d->tls);
     tls_context_free(d->peer_tls);
     tls_context_free(d->peer_client_tls);
-    uv_loop_close(&d->loop);
+    io_daemon_deinit(&d->daemon);
     opt_free(&d->opts);
 }
 
@@ -630,7 +611,7 @@ static int open_member(struct daemon *d, struct err *e)
     int r = data_dir_look(d->conf.data_dir, d->conf.wal_dir, &state, e);
 
     if (r == 0 && state == DATA_DIR_NEW)
-        r = ports_reserve(&d->loop, &d->conf, &ports, e);
+        r = ports_reserve(&d->daemon.loop, &d->conf, &ports, e);
     if (r == 0)
         r = open_peer_tls(d, e);
     if (r == 0)
@@ -638,7 +619,7 @@ static int open_member(struct daemon *d, struct err *e)
     if (r == 0)
         r = discovery_settle(&d->conf, e);
     if (r == 0)
-        r = machine_uv_new(&d->loop, &machine, e);
+        r = machine_uv_new(&d->daemon.loop, &machine, e);
     if (r == 0)
         r = server_open(&d->conf, machine, d->peer_client_tls, &d->server, e);
     ports_release(&ports);
@@ -658,14 +639,15 @@ static int run(struct daemon *d, struct err *e)
     if (r < 0)
         log_warn("etcdmain", "cannot record whether the settings name other members",
                  LOG_STR("error", err_text(r)));
-    watch_signals(d);
-    uv_timer_init(&d->loop, &d->log_timer);
+    io_daemon_on_stop(&d->daemon, on_stop);
+    watch_certificates(d);
+    uv_timer_init(&d->daemon.loop, &d->log_timer);
     if (d->rotator.file)
         uv_timer_start(&d->log_timer, on_log_timer, 0, LOG_ROTATE_MS);
-    unit_status_start(&d->status, &d->loop, d->server);
+    unit_status_start(&d->status, &d->daemon.loop, d->server);
     server_when_left(d->server, end_with_grace, d);
     server_start(d->server, d->io, say_ready, d);
-    uv_run(&d->loop, UV_RUN_DEFAULT);
+    uv_run(&d->daemon.loop, UV_RUN_DEFAULT);
     return 0;
 }
 
@@ -673,7 +655,7 @@ static int run_proxy(int (*command)(int, char **, struct err *), int argc, char 
 {
     struct err e = {0};
 
-    raise_file_limit();
+    process_raise_file_limit();
     int r = command(argc, argv, &e);
     if (r < 0)
         fprintf(stderr, "etcd %s: %s\n", argv[0], e.msg);
@@ -701,7 +683,7 @@ int main(int argc, char **argv)
     setenv("UV_THREADPOOL_SIZE", SERVER_POOL_THREADS, 0);
     mallopt(M_MMAP_THRESHOLD, MMAP_BYTES);
     mallopt(M_TRIM_THRESHOLD, TRIM_BYTES);
-    raise_file_limit();
+    process_raise_file_limit();
     map_fault_install();
     warn_ignored(&d.opts);
     if (d.conf.config_file)
@@ -715,10 +697,11 @@ int main(int argc, char **argv)
     fit_bcrypt_cost(&d.conf);
     log_info("etcdmain", "starting etcd", LOG_STR("version", ETCD_VERSION),
              LOG_STR("stead-version", STEAD_VERSION), LOG_STR("data-dir", d.conf.data_dir));
-    uv_loop_init(&d.loop);
-    r = run(&d, &e);
+    const int loop_error = io_daemon_init(&d.daemon, &d, &e);
+    r = loop_error ?: run(&d, &e);
     if (r < 0)
         log_fatal("etcdmain", "failed to start etcd", LOG_STR("error", e.msg));
-    daemon_close(&d);
+    if (!loop_error)
+        daemon_close(&d);
     return r < 0 ? err_exit(r) : 0;
 }

@@ -23,10 +23,6 @@ static void close_handle(void *handle)
         uv_close(handle, NULL);
 }
 
-static void on_server_stopped(void *ctx)
-{
-}
-
 static void stop(struct daemon *d, int result)
 {
     if (d->stopping)
@@ -39,13 +35,12 @@ static void stop(struct daemon *d, int result)
     if (d->holder.kv)
         holder_stop(&d->holder);
     if (d->server)
-        io_server_stop(d->server, 0, on_server_stopped, NULL);
+        io_server_stop(d->server, 0, NULL, NULL);
     prefix_cache_close(take_ptr(&d->cache));
     close_handle(&d->monitor);
     close_handle(&d->soon);
     close_handle(&d->resync);
-    for (size_t i = 0; i < ARRAY_LEN(d->signals); i++)
-        close_handle(&d->signals[i]);
+    io_daemon_release_signals(&d->daemon);
 }
 
 /*
@@ -67,14 +62,14 @@ static void on_soon(uv_timer_t *timer)
 {
     struct daemon *d = timer->loop->data;
     int r = daemon_reconcile(d, d->error);
-    const uint64_t now_ms = uv_now(&d->loop), until_ms = d->host.uplink.wait_until_ms;
+    const uint64_t now_ms = uv_now(&d->daemon.loop), until_ms = d->host.uplink.wait_until_ms;
 
     /* No event marks the end of the wait for an address, and the next check may be a day away. */
     if (until_ms > now_ms && until_ms - now_ms < uv_timer_get_due_in(&d->resync))
         uv_timer_start(&d->resync, on_resync, until_ms - now_ms, uv_timer_get_repeat(&d->resync));
     notify_problem(first_problem(d));
-    uv_update_time(&d->loop);
-    d->reconciled_ms = uv_now(&d->loop);
+    uv_update_time(&d->daemon.loop);
+    d->reconciled_ms = uv_now(&d->daemon.loop);
     if (r < 0)
         stop(d, r);
 }
@@ -82,7 +77,7 @@ static void on_soon(uv_timer_t *timer)
 static void wake(struct host *h, bool check)
 {
     struct daemon *d = container_of(h, struct daemon, host);
-    uint64_t since = uv_now(&d->loop) - d->reconciled_ms;
+    uint64_t since = uv_now(&d->daemon.loop) - d->reconciled_ms;
 
     d->check = d->check || check;
     if (!d->stopping && !uv_is_active((uv_handle_t *)&d->soon))
@@ -94,9 +89,9 @@ static void on_resync(uv_timer_t *timer)
     wake(&((struct daemon *)timer->loop->data)->host, true);
 }
 
-static void on_signal(uv_signal_t *signal, int number)
+static void on_stop(void *ctx, int number)
 {
-    stop(signal->loop->data, 0);
+    stop(ctx, 0);
 }
 
 static void on_changes(void *ctx, const struct prefix_change *changes, size_t n, bool more)
@@ -198,13 +193,13 @@ static int open_netlink(struct daemon *d, struct err *e)
         bind(d->monitor_fd, (const struct sockaddr *)&groups, sizeof(groups)) < 0)
         return err_set(e, -errno, "open netlink");
     d->own_port = own.nl_pid;
-    uv_poll_init(&d->loop, &d->monitor, d->monitor_fd);
+    uv_poll_init(&d->daemon.loop, &d->monitor, d->monitor_fd);
     return uv_poll_start(&d->monitor, UV_READABLE, on_notification);
 }
 
 static int listen_for_status(struct daemon *d, const struct options *o, struct err *e)
 {
-    const struct io_server_conf conf = {.loop = &d->loop,
+    const struct io_server_conf conf = {.loop = &d->daemon.loop,
                                         .http = daemon_serve,
                                         .http_ctx = d,
                                         .body_max = BODY_MAX,
@@ -218,7 +213,6 @@ static int listen_for_status(struct daemon *d, const struct options *o, struct e
 
 static int start(struct daemon *d, const struct options *o, struct err *e)
 {
-    static const int signals[] = {SIGTERM, SIGINT};
     const struct prefix_cache_conf cache = {.prefix = slice_str(o->root),
                                             .v2 = o->api == KV_V2,
                                             .keys_max = KEYS_MAX,
@@ -228,12 +222,9 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
                                             .ctx = &d->host};
     struct cidr previous[FAMILIES];
 
-    for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
-        uv_signal_init(&d->loop, &d->signals[i]);
-        uv_signal_start(&d->signals[i], on_signal, signals[i]);
-    }
-    uv_timer_init(&d->loop, &d->soon);
-    uv_timer_init(&d->loop, &d->resync);
+    io_daemon_on_stop(&d->daemon, on_stop);
+    uv_timer_init(&d->daemon.loop, &d->soon);
+    uv_timer_init(&d->daemon.loop, &d->resync);
     uv_timer_start(&d->resync, on_resync, o->resync_s * 1000, o->resync_s * 1000);
     subnet_file_read(o->subnet_file, d->former, previous);
     int r = lock_prefix(d, o->root, e);
@@ -250,7 +241,7 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
         r = holder_init(&d->holder, &d->host, previous, e);
     if (r == 0 && o->healthz_port)
         r = listen_for_status(d, o, e);
-    return r < 0 ? r : prefix_cache_new(&d->loop, &o->client, &cache, &d->cache, e);
+    return r < 0 ? r : prefix_cache_new(&d->daemon.loop, &o->client, &cache, &d->cache, e);
 }
 
 static void daemon_deinit(struct daemon *d)
@@ -269,7 +260,7 @@ static void daemon_deinit(struct daemon *d)
     cleanup_close_p(&d->lock_fd);
     cleanup_close_p(&d->file_lock_fd);
     cleanup_close_p(&d->firewall.fd);
-    uv_loop_close(&d->loop);
+    io_daemon_deinit(&d->daemon);
 }
 
 int daemon_run(const struct options *o, struct err *e)
@@ -280,16 +271,15 @@ int daemon_run(const struct options *o, struct err *e)
                        .file_lock_fd = -1,
                        .monitor_fd = -1,
                        .error = e};
-    int r = uv_loop_init(&d.loop);
+    int r = io_daemon_init(&d.daemon, &d, e);
 
     if (r < 0)
-        return err_set(e, r, "make an event loop");
-    d.loop.data = &d;
-    d.host.loop = &d.loop;
+        return r;
+    d.host.loop = &d.daemon.loop;
     r = start(&d, o, e);
     if (r < 0)
         stop(&d, r);
-    uv_run(&d.loop, UV_RUN_DEFAULT);
+    uv_run(&d.daemon.loop, UV_RUN_DEFAULT);
     daemon_deinit(&d);
     return d.result;
 }

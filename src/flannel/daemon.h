@@ -12,6 +12,7 @@
 #include "etcd-client/prefix_cache.h"
 #include "flannel/firewall.h"
 #include "flannel/holder.h"
+#include "io/daemon.h"
 #include "io/server.h"
 
 /* The parts of the work that fail independently. */
@@ -29,7 +30,7 @@ enum part {
 };
 
 struct daemon {
-    uv_loop_t loop;
+    struct io_daemon daemon;
     struct host host;
     struct holder holder;
     struct uplink_history uplinks;
@@ -61,7 +62,6 @@ struct daemon {
     uint32_t own_port; /* The netlink port of host.fd. */
     uv_poll_t monitor;
     uv_timer_t soon, resync;
-    uv_signal_t signals[2];
     uint64_t reconciled_ms;
     bool stopping;
     int result;

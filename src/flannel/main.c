@@ -1,6 +1,4 @@
 /* flanneld: gives each host a subnet for its pods, and connects the subnets of all hosts. */
-#include <signal.h>
-
 #include "base/log.h"
 #include "flannel/daemon.h"
 
@@ -13,7 +11,6 @@ int main(int argc, char **argv)
     int r = options_parse(&options, argc, argv, &e), status = r < 0 ? EXIT_USAGE : 0;
 
     if (r == 0) {
-        (void)signal(SIGPIPE, SIG_IGN);
         log_setup(options.verbosity ? LOG_DEBUG : LOG_INFO, LOG_KV, STDERR_FILENO);
         r = daemon_run(&options, &e);
         status = r < 0;

@@ -1,9 +1,8 @@
 #include "locksmith/serve.h"
 
-#include <signal.h>
-
 #include "base/clock.h"
 #include "base/log.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "locksmith/fleet.h"
 #include "locksmith/lock.h"
@@ -30,8 +29,7 @@ struct job {
 struct server {
     const struct conf *conf;
     struct io_server *io;
-    uv_loop_t loop;
-    uv_signal_t signals[2];
+    struct io_daemon daemon;
 };
 
 static void answer(struct http_exchange *x, int status, const char *kind, const char *value)
@@ -111,7 +109,7 @@ static void start_job(struct server *s, struct http_exchange *x, bool takes)
     }
     x->user = j;
     x->on_abort = on_abort;
-    uv_queue_work(&s->loop, &j->work, ask_store, after_store);
+    uv_queue_work(&s->daemon.loop, &j->work, ask_store, after_store);
 }
 
 static void handle(void *ctx, struct http_exchange *x)
@@ -128,29 +126,12 @@ static void handle(void *ctx, struct http_exchange *x)
         start_job(ctx, x, takes);
 }
 
-/* The loop ends by itself once nothing is left on it. */
-static void on_stopped(void *ctx)
+static void on_stop(void *ctx, int number)
 {
-}
+    struct server *s = ctx;
 
-static void on_signal(uv_signal_t *signal, int number)
-{
-    struct server *s = signal->data;
-
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++)
-        uv_close((uv_handle_t *)&s->signals[i], NULL);
-    io_server_stop(s->io, GRACE_MS, on_stopped, NULL);
-}
-
-static void catch_signals(struct server *s)
-{
-    static const int numbers[] = {SIGINT, SIGTERM};
-
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++) {
-        uv_signal_init(&s->loop, &s->signals[i]);
-        s->signals[i].data = s;
-        uv_signal_start(&s->signals[i], on_signal, numbers[i]);
-    }
+    io_daemon_release_signals(&s->daemon);
+    io_server_stop(s->io, GRACE_MS, NULL, NULL);
 }
 
 int serve(const struct conf *c, const char *where, struct err *e)
@@ -159,21 +140,23 @@ int serve(const struct conf *c, const char *where, struct err *e)
     uint16_t port = 0;
 
     log_setup(c->debug ? LOG_DEBUG : LOG_INFO, LOG_KV, STDERR_FILENO);
-    uv_loop_init(&s.loop);
-    const struct io_server_conf conf = {.loop = &s.loop,
+    int r = io_daemon_init(&s.daemon, &s, e);
+    if (r < 0)
+        return r;
+    const struct io_server_conf conf = {.loop = &s.daemon.loop,
                                         .http = handle,
                                         .http_ctx = &s,
                                         .body_max = BODY_MAX,
                                         .connections_max = CONNECTIONS};
-    const int r = io_server_new(&conf, &s.io, e) ?: io_server_listen_address(s.io, where, &port, e);
+    r = io_server_new(&conf, &s.io, e) ?: io_server_listen_address(s.io, where, &port, e);
     if (r == 0) {
-        catch_signals(&s);
+        io_daemon_on_stop(&s.daemon, on_stop);
         log_info(NAME, "serving FleetLock", LOG_STR("address", where), LOG_U64("port", port));
     } else if (s.io) {
-        io_server_stop(s.io, 0, on_stopped, NULL);
+        io_server_stop(s.io, 0, NULL, NULL);
     }
-    uv_run(&s.loop, UV_RUN_DEFAULT);
+    uv_run(&s.daemon.loop, UV_RUN_DEFAULT);
     io_server_free(s.io);
-    uv_loop_close(&s.loop);
+    io_daemon_deinit(&s.daemon);
     return r;
 }

@@ -58,7 +58,7 @@ int server_start_monitor(struct server *s, struct err *e)
 {
     const char *port = variable("PROMETHEUS_PORT", NULL), *flag = s->flags->metrics_addr;
     cleanup_free char *text = *flag || !port ? xstrdup(flag) : xasprintf(":%s", port);
-    const struct io_server_conf conf = {.loop = &s->loop,
+    const struct io_server_conf conf = {.loop = &s->daemon.loop,
                                         .http = handle,
                                         .http_ctx = s,
                                         .body_max = BODY_BYTES_MAX,

@@ -1,10 +1,8 @@
 #include "skydns/server.h"
 
-#include <signal.h>
-#include <sys/resource.h>
-
 #include "base/log.h"
 #include "base/notify.h"
+#include "base/process.h"
 #include "skydns/scratch.h"
 
 /* For the configuration at the start, leases and hidden keys. A stop may have to wait this long. */
@@ -198,8 +196,8 @@ static void on_kubernetes_state(void *ctx, const char *problem)
 
 static int connect_kubernetes(struct server *s, struct err *e)
 {
-    const struct kube_client_conf conf = {&s->loop, s->flags, s->kube_tables, on_kubernetes_state,
-                                          s};
+    const struct kube_client_conf conf = {&s->daemon.loop, s->flags, s->kube_tables,
+                                          on_kubernetes_state, s};
     const int r = kube_client_new(&conf, &s->kube, e);
 
     if (s->kube)
@@ -258,18 +256,18 @@ static int connect_etcd(struct server *s, struct err *e)
                                             .on_changes = on_changes,
                                             .on_state = on_state,
                                             .ctx = s};
-    const struct hidden_conf hidden = {&s->loop, resume, check_value, s};
+    const struct hidden_conf hidden = {&s->daemon.loop, resume, check_value, s};
     struct client_conf patient = client;
     struct kv *kv = NULL;
 
     patient.dial_timeout_ns = patient.command_timeout_ns = 0;
     int r = kv_new(&client, f->etcd3 ? KV_V3 : KV_V2, &kv, e) ?: configure_first(s, kv, e);
-    s->leases = leases_new(&s->loop, f->etcd3 ? take_ptr(&kv) : NULL);
+    s->leases = leases_new(&s->daemon.loop, f->etcd3 ? take_ptr(&kv) : NULL);
     kv_free(kv);
     if (r == 0 && !f->etcd3)
         r = hidden_new(&hidden, &client, &s->handler.hidden, e);
-    uv_update_time(&s->loop);
-    return r ?: prefix_cache_new(&s->loop, &patient, &cache, &s->cache, e);
+    uv_update_time(&s->daemon.loop);
+    return r ?: prefix_cache_new(&s->daemon.loop, &patient, &cache, &s->cache, e);
 }
 
 static int do_without_etcd(struct server *s, struct err *e)
@@ -312,10 +310,6 @@ static int start(struct server *s, struct err *e)
     return r ?: has_etcd ? connect_etcd(s, e) : do_without_etcd(s, e);
 }
 
-static void on_http_stopped(void *ctx)
-{
-}
-
 /* The loop ends once everything is closed. */
 static void stop(struct server *s)
 {
@@ -327,57 +321,43 @@ static void stop(struct server *s)
     prefix_cache_close(take_ptr(&s->cache));
     leases_close(s->leases);
     if (s->http)
-        io_server_stop(s->http, 0, on_http_stopped, NULL);
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++)
-        uv_close((uv_handle_t *)&s->signals[i], NULL);
+        io_server_stop(s->http, 0, NULL, NULL);
+    io_daemon_release_signals(&s->daemon);
 }
 
-static void on_signal(uv_signal_t *handle, int number)
+static void on_stop(void *ctx, int number)
 {
-    if (number == SIGHUP) {
-        reload(handle->data);
-    } else {
-        notify_tell(NOTIFY_STOPPING);
-        stop(handle->data);
-    }
+    notify_tell(NOTIFY_STOPPING);
+    stop(ctx);
 }
 
-/* Connections and lookups together need more than the usual 1,024 descriptors. */
-static void raise_descriptor_limit(void)
+static void on_reload(void *ctx, int number)
 {
-    struct rlimit limit;
-
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0) {
-        limit.rlim_cur = limit.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &limit);
-    }
+    reload(ctx);
 }
 
 int server_run(const struct flags *flags, struct err *e)
 {
-    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
     cleanup_free struct server *s = xcalloc(1, sizeof *s);
 
-    (void)signal(SIGPIPE, SIG_IGN);
-    raise_descriptor_limit();
+    process_raise_file_limit();
+    int r = io_daemon_init(&s->daemon, s, e);
+    if (r < 0)
+        return r;
     s->flags = flags;
     buf_init(&s->config, SIZE_MAX);
-    uv_loop_init(&s->loop);
     counters_init(&s->counters);
-    handler_init(&s->handler, &s->loop);
+    handler_init(&s->handler, &s->daemon.loop);
     s->handler.verbose = flags->verbose;
-    s->sockets.udp = udp_new(&s->loop, &s->handler);
-    s->sockets.tcp = tcp_new(&s->loop, &s->handler);
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        uv_signal_init(&s->loop, &s->signals[i]);
-        s->signals[i].data = s;
-        uv_signal_start(&s->signals[i], on_signal, numbers[i]);
-    }
-    const int r = start(s, e);
+    s->sockets.udp = udp_new(&s->daemon.loop, &s->handler);
+    s->sockets.tcp = tcp_new(&s->daemon.loop, &s->handler);
+    io_daemon_on_stop(&s->daemon, on_stop);
+    io_daemon_on_signal(&s->daemon, SIGHUP, on_reload);
+    r = start(s, e);
     if (r < 0)
         stop(s);
-    uv_run(&s->loop, UV_RUN_DEFAULT);
-    uv_loop_close(&s->loop);
+    uv_run(&s->daemon.loop, UV_RUN_DEFAULT);
+    io_daemon_deinit(&s->daemon);
     io_server_free(s->http);
     tls_context_free(s->sockets.tls);
     for (size_t i = 0; i < KUBE_KINDS; i++)

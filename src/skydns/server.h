@@ -6,6 +6,7 @@
 #define SKYDNS_SERVER_H
 
 #include "etcd-client/prefix_cache.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "skydns/kube_client.h"
 #include "skydns/leases.h"
@@ -15,8 +16,7 @@ enum backend { BACKEND_ETCD, BACKEND_KUBERNETES, BACKENDS };
 
 struct server {
     const struct flags *flags;
-    uv_loop_t loop;
-    uv_signal_t signals[3];
+    struct io_daemon daemon;
     char *directory;            /* "/skydns/" */
     char *config_key;           /* "/skydns/config" */
     struct buf config;          /* the value of that key that is in use */

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/log_syslog.h"
 #include "base/notify.h"
+#include "io/daemon.h"
 #include "vulcand/api/api.h"
 #include "vulcand/api/token.h"
 #include "vulcand/certs/hosts.h"
@@ -19,8 +20,6 @@
 #define BAD_HOSTS "warning: a host cannot be unsealed or is invalid"
 #define REPEAT_MS 2000 /* how long the status line may lag behind the hosts */
 
-static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGUSR2, SIGCHLD};
-
 enum state { LOADING, SERVING, HANDED_OVER, STOPPING };
 
 struct vulcand {
@@ -28,8 +27,7 @@ struct vulcand {
     char **argv;
     enum state state;
     int exit_code;
-    uv_loop_t loop;
-    uv_signal_t signals[ARRAY_LEN(signals)];
+    struct io_daemon daemon;
     uv_timer_t drain_timer, status_timer;
     struct model_seal_key seal_key;
     struct store *store;
@@ -56,7 +54,7 @@ static void on_drained(void *ctx)
     struct vulcand *v = ctx;
 
     if (--v->n_draining == 0)
-        uv_stop(&v->loop);
+        uv_stop(&v->daemon.loop);
 }
 
 static void drain(struct vulcand *v, bool has_successor)
@@ -114,8 +112,9 @@ static void on_handed_over(void *ctx, int pid)
     drain(v, true);
 }
 
-static void upgrade(struct vulcand *v)
+static void on_upgrade(void *ctx, int number)
 {
+    struct vulcand *v = ctx;
     const struct proxy_socket api = {"tcp", v->api_address, v->api_fd};
     struct err e;
     int r;
@@ -127,24 +126,27 @@ static void upgrade(struct vulcand *v)
     else if (v->conf.engine == CONF_MEMNG)
         r = err_say(&e, -ENOTSUP, "with -engine memng it would have no configuration");
     else
-        r = handover_start(&v->loop, v->argv, v->proxy, &api, on_handed_over, v, &v->handover, &e);
+        r = handover_start(&v->daemon.loop, v->argv, v->proxy, &api, on_handed_over, v,
+                           &v->handover, &e);
     if (r < 0)
         log_error("vulcand", "no new binary is started", LOG_STR("error", e.msg));
     else
         v->successor = handover_pid(v->handover);
 }
 
-static void on_signal(uv_signal_t *handle, int number)
+static void on_stop(void *ctx, int number)
 {
-    struct vulcand *v = handle->data;
+    stop(ctx);
+}
 
-    if (number == SIGHUP)
-        report_reopen(v->report);
-    else if (number == SIGUSR2)
-        upgrade(v);
-    else if (number != SIGCHLD)
-        stop(v);
-    while (number == SIGCHLD && waitpid(-1, NULL, WNOHANG) > 0)
+static void on_reload(void *ctx, int number)
+{
+    report_reopen(((struct vulcand *)ctx)->report);
+}
+
+static void on_child(void *ctx, int number)
+{
+    while (waitpid(-1, NULL, WNOHANG) > 0)
         continue;
 }
 
@@ -215,7 +217,7 @@ static int open_api(struct vulcand *v, struct err *e)
                                   .routing = v->routing,
                                   .report = v->report};
 
-    return api_new(&v->loop, &conf, &v->api, e);
+    return api_new(&v->daemon.loop, &conf, &v->api, e);
 }
 
 /* No listener is open before the configuration is there, so no request is answered without it. */
@@ -307,7 +309,7 @@ static int open_store(struct vulcand *v, struct err *e)
     };
     int r = conf.seal_key ? model_seal_key_parse(c->seal_key, &v->seal_key, e) : 0;
 
-    return r < 0 ? r : store_new(&v->loop, &conf, &v->store, e);
+    return r < 0 ? r : store_new(&v->daemon.loop, &conf, &v->store, e);
 }
 
 static int open_modules(struct vulcand *v, struct err *e)
@@ -317,7 +319,7 @@ static int open_modules(struct vulcand *v, struct err *e)
 
     r = r ?: open_store(v, e);
     if (r == 0)
-        r = hosts_new(&v->loop, v->certs,
+        r = hosts_new(&v->daemon.loop, v->certs,
                       &(struct issuer_conf){or_null(c->vault_addr), or_null(c->vault_ca_file),
                                             or_null(c->vault_token_file), or_null(c->vault_role_id),
                                             or_null(c->vault_secret_id_file),
@@ -330,7 +332,7 @@ static int open_modules(struct vulcand *v, struct err *e)
                                       .hooks = {v, on_listener, on_host, on_upstream_retired}},
             &v->routing, e);
     if (r == 0)
-        r = report_new(&v->loop, v->routing,
+        r = report_new(&v->daemon.loop, v->routing,
                        &(struct report_options){.access_log = or_null(c->access_log),
                                                 .statsd_addr = or_null(c->statsd_addr),
                                                 .statsd_prefix = or_null(c->statsd_prefix),
@@ -340,7 +342,7 @@ static int open_modules(struct vulcand *v, struct err *e)
                        &v->report, e);
     if (r < 0)
         return r;
-    r = proxy_new(&v->loop, &c->proxy, v->routing, v->certs, &v->proxy);
+    r = proxy_new(&v->daemon.loop, &c->proxy, v->routing, v->certs, &v->proxy);
     if (r < 0)
         return err_set(e, r, "start the proxy");
     health_start(v->proxy);
@@ -354,8 +356,7 @@ static int open_modules(struct vulcand *v, struct err *e)
 
 static void close_modules(struct vulcand *v)
 {
-    for (size_t i = 0; i < ARRAY_LEN(signals); i++)
-        uv_close((uv_handle_t *)&v->signals[i], NULL);
+    io_daemon_release_signals(&v->daemon);
     uv_close((uv_handle_t *)&v->drain_timer, NULL);
     uv_close((uv_handle_t *)&v->status_timer, NULL);
     hosts_close(v->hosts);
@@ -367,8 +368,8 @@ static void close_modules(struct vulcand *v)
     if (v->routing)
         routing_free(v->routing);
     store_close(v->store);
-    uv_run(&v->loop, UV_RUN_DEFAULT);
-    uv_loop_close(&v->loop);
+    uv_run(&v->daemon.loop, UV_RUN_DEFAULT);
+    io_daemon_deinit(&v->daemon);
     proxy_free(v->proxy);
     certs_free(v->certs);
     free(v->api_token);
@@ -381,16 +382,16 @@ static int run(struct vulcand *v)
     const struct conf *c = &v->conf;
     struct err e;
 
-    (void)signal(SIGPIPE, SIG_IGN);
-    if (uv_loop_init(&v->loop) < 0)
+    if (io_daemon_init(&v->daemon, v, &e) < 0) {
+        log_fatal("vulcand", "cannot start", LOG_STR("error", e.msg));
         return EXIT_FAILURE;
-    for (size_t i = 0; i < ARRAY_LEN(signals); i++) {
-        uv_signal_init(&v->loop, &v->signals[i]);
-        v->signals[i].data = v;
-        uv_signal_start(&v->signals[i], on_signal, signals[i]);
     }
-    uv_timer_init(&v->loop, &v->drain_timer);
-    uv_timer_init(&v->loop, &v->status_timer);
+    io_daemon_on_stop(&v->daemon, on_stop);
+    io_daemon_on_signal(&v->daemon, SIGHUP, on_reload);
+    io_daemon_on_signal(&v->daemon, SIGUSR2, on_upgrade);
+    io_daemon_on_signal(&v->daemon, SIGCHLD, on_child);
+    uv_timer_init(&v->daemon.loop, &v->drain_timer);
+    uv_timer_init(&v->daemon.loop, &v->status_timer);
     v->drain_timer.data = v->status_timer.data = v;
     v->address = xasprintf("%s:%" PRIu64, c->interface, c->port);
     v->api_address = xasprintf("%s:%" PRIu64, c->api_interface, c->api_port);
@@ -399,7 +400,7 @@ static int run(struct vulcand *v)
         log_fatal("vulcand", "cannot start", LOG_STR("error", e.msg));
         v->exit_code = EXIT_FAILURE;
     } else {
-        uv_run(&v->loop, UV_RUN_DEFAULT);
+        uv_run(&v->daemon.loop, UV_RUN_DEFAULT);
     }
     close_modules(v);
     return v->exit_code;

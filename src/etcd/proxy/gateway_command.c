@@ -1,10 +1,9 @@
 /* etcd gateway start. */
-#include <signal.h>
-
 #include "base/log.h"
 #include "base/notify.h"
 #include "etcd/proxy/places.h"
 #include "etcd/proxy/proxy_command.h"
+#include "io/daemon.h"
 
 struct flags {
     struct place_flags places;
@@ -22,7 +21,7 @@ static const struct opt options[] = {
 
 struct running {
     struct tcp_proxy *proxy;
-    uv_signal_t signals[2];
+    struct io_daemon daemon;
 };
 
 /* A scheme says nothing here: TLS passes through. */
@@ -63,38 +62,34 @@ static int make_conf(const struct opt_set *set, const struct flags *f, struct tc
     return r;
 }
 
-static void on_signal(uv_signal_t *sig, int number)
+static void on_stop(void *ctx, int number)
 {
-    struct running *run = sig->data;
+    struct running *run = ctx;
 
     notify_tell(NOTIFY_STOPPING);
-    for (size_t i = 0; i < ARRAY_LEN(run->signals); i++)
-        uv_close((uv_handle_t *)&run->signals[i], NULL);
+    io_daemon_release_signals(&run->daemon);
     tcp_proxy_stop(run->proxy);
 }
 
 static int serve(const struct tcp_proxy_conf *conf, struct err *e)
 {
     struct running run;
-    uv_loop_t loop;
+    int r = io_daemon_init(&run.daemon, &run, e);
 
-    uv_loop_init(&loop);
-    int r = tcp_proxy_start(&loop, conf, &run.proxy, e);
+    if (r < 0)
+        return r;
+    r = tcp_proxy_start(&run.daemon.loop, conf, &run.proxy, e);
     if (r < 0) {
         tcp_proxy_stop(run.proxy);
     } else {
-        for (size_t i = 0; i < ARRAY_LEN(run.signals); i++) {
-            uv_signal_init(&loop, &run.signals[i]);
-            run.signals[i].data = &run;
-            uv_signal_start(&run.signals[i], on_signal, i ? SIGTERM : SIGINT);
-        }
+        io_daemon_on_stop(&run.daemon, on_stop);
         log_info("tcpproxy", "ready to proxy client requests", LOG_STR("host", conf->listen.host),
                  LOG_U64("port", conf->listen.port));
         notify_tell(NOTIFY_READY);
     }
-    uv_run(&loop, UV_RUN_DEFAULT);
+    uv_run(&run.daemon.loop, UV_RUN_DEFAULT);
     tcp_proxy_free(run.proxy);
-    uv_loop_close(&loop);
+    io_daemon_deinit(&run.daemon);
     return r;
 }
 

@@ -1,5 +1,4 @@
 /* etcd grpc-proxy start: its flags, its certificates and its listeners. */
-#include <signal.h>
 #include <sys/stat.h>
 
 #include "base/log.h"
@@ -9,6 +8,7 @@
 #include "etcd/proxy/proxy.h"
 #include "etcd/proxy/proxy_command.h"
 #include "etcd/server/conf.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "io/tls.h"
 
@@ -100,11 +100,10 @@ struct running {
     struct places places;
     struct grpc_endpoint metrics;
     struct tls_context *tls, *member_tls;
-    uv_loop_t loop;
+    struct io_daemon daemon;
     struct proxy *proxy;
     struct io_server *io[2]; /* for clients, and at --metrics-addr */
     unsigned io_open;
-    uv_signal_t signals[2];
     uv_timer_t tls_timer;
 };
 
@@ -253,7 +252,7 @@ static struct proxy *make_proxy(struct running *run)
     const char *advertised = f->advertise ?: f->places.listen;
 
     return proxy_new(&(struct proxy_conf){
-        .link = {.loop = &run->loop,
+        .link = {.loop = &run->daemon.loop,
                  .endpoints = run->places.members,
                  .nendpoints = run->places.n,
                  .tls = run->member_tls,
@@ -277,7 +276,7 @@ static int listen_at(struct running *run, const struct grpc_endpoint *at, struct
                      struct grpc_methods *methods, struct err *e)
 {
     const struct flags *f = &run->flags;
-    const struct io_server_conf conf = {.loop = &run->loop,
+    const struct io_server_conf conf = {.loop = &run->daemon.loop,
                                         .methods = methods,
                                         .http = proxy_pages,
                                         .http_ctx = run->proxy,
@@ -307,8 +306,7 @@ static void on_io_stopped(void *ctx)
 /* The loop runs dry after this. */
 static void stop(struct running *run)
 {
-    for (size_t i = 0; i < ARRAY_LEN(run->signals); i++)
-        uv_close((uv_handle_t *)&run->signals[i], NULL);
+    io_daemon_release_signals(&run->daemon);
     uv_close((uv_handle_t *)&run->tls_timer, NULL);
     run->io_open++;
     for (size_t i = 0; i < ARRAY_LEN(run->io); i++)
@@ -317,27 +315,25 @@ static void stop(struct running *run)
     on_io_stopped(run);
 }
 
-static void on_signal(uv_signal_t *sig, int number)
+static void on_stop(void *ctx, int number)
 {
     notify_tell(NOTIFY_STOPPING);
-    stop(sig->data);
+    stop(ctx);
 }
 
 static int serve(struct running *run, struct err *e)
 {
     const struct grpc_endpoint *at = &run->places.listen;
+    int r = io_daemon_init(&run->daemon, run, e);
 
-    uv_loop_init(&run->loop);
-    for (size_t i = 0; i < ARRAY_LEN(run->signals); i++) {
-        uv_signal_init(&run->loop, &run->signals[i]);
-        run->signals[i].data = run;
-        uv_signal_start(&run->signals[i], on_signal, i ? SIGTERM : SIGINT);
-    }
-    uv_timer_init(&run->loop, &run->tls_timer);
+    if (r < 0)
+        return r;
+    io_daemon_on_stop(&run->daemon, on_stop);
+    uv_timer_init(&run->daemon.loop, &run->tls_timer);
     run->tls_timer.data = run;
     uv_timer_start(&run->tls_timer, on_tls_timer, TLS_RELOAD_MS, TLS_RELOAD_MS);
     run->proxy = make_proxy(run);
-    int r = listen_at(run, at, run->tls, run->proxy->methods, e);
+    r = listen_at(run, at, run->tls, run->proxy->methods, e);
     if (r == 0 && run->flags.metrics)
         r = listen_at(run, &run->metrics, run->metrics.tls ? run->tls : NULL, NULL, e);
     if (r < 0) {
@@ -346,11 +342,11 @@ static int serve(struct running *run, struct err *e)
         log_info("grpcproxy", "started gRPC proxy", LOG_STR("address", run->flags.places.listen));
         notify_tell(NOTIFY_READY);
     }
-    uv_run(&run->loop, UV_RUN_DEFAULT);
+    uv_run(&run->daemon.loop, UV_RUN_DEFAULT);
     for (size_t i = 0; i < ARRAY_LEN(run->io); i++)
         io_server_free(run->io[i]);
     proxy_free(run->proxy);
-    uv_loop_close(&run->loop);
+    io_daemon_deinit(&run->daemon);
     return r;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/notify.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "io/work_queue.h"
 #include "rkt/api/handlers.h"
@@ -21,13 +22,12 @@ enum queue { QUEUE_PODS, QUEUE_IMAGES, QUEUE_LOGS, QUEUES };
 struct server {
     const struct rkt *rkt;
     const struct api_conf *conf;
-    uv_loop_t loop;
+    struct io_daemon daemon;
     struct io_server *io;
     struct work_queue *queues[QUEUES];
     size_t calls[QUEUES];
     struct list waiting; /* of jobs that wait for new lines, or for their client to read */
     uv_timer_t timer;
-    uv_signal_t signals[2];
 };
 
 struct route {
@@ -263,32 +263,26 @@ static void on_stopped(void *ctx)
         work_queue_stop(s->queues[i], NULL, NULL);
 }
 
-static void on_signal(uv_signal_t *signal, int number)
+static void on_stop(void *ctx, int number)
 {
-    struct server *s = signal->data;
+    struct server *s = ctx;
 
     notify_tell(NOTIFY_STOPPING);
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++)
-        uv_close((uv_handle_t *)&s->signals[i], NULL);
+    io_daemon_release_signals(&s->daemon);
     io_server_stop(s->io, GRACE_MS, on_stopped, s);
 }
 
 static int start(struct server *s, struct err *e)
 {
-    static const int numbers[] = {SIGINT, SIGTERM};
     int r = listen_all(s, e);
 
-    uv_timer_init(&s->loop, &s->timer);
+    uv_timer_init(&s->daemon.loop, &s->timer);
     s->timer.data = s;
     for (size_t i = 0; r == 0 && i < QUEUES; i++)
-        r = work_queue_new(&s->loop, THREADS_PER_QUEUE, &s->queues[i], e);
+        r = work_queue_new(&s->daemon.loop, THREADS_PER_QUEUE, &s->queues[i], e);
     if (r < 0)
         return r;
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        uv_signal_init(&s->loop, &s->signals[i]);
-        s->signals[i].data = s;
-        uv_signal_start(&s->signals[i], on_signal, numbers[i]);
-    }
+    io_daemon_on_stop(&s->daemon, on_stop);
     log_info("api", "API service running");
     notify_tell(NOTIFY_READY);
     return 0;
@@ -297,22 +291,25 @@ static int start(struct server *s, struct err *e)
 int api_serve(const struct rkt *r, const struct api_conf *conf, struct err *e)
 {
     struct server s = {.rkt = r, .conf = conf};
+    int result = io_daemon_init(&s.daemon, &s, e);
+
+    if (result < 0)
+        return result;
     struct grpc_methods *table = grpc_methods_new(&s);
     const struct io_server_conf io = {
-        .loop = &s.loop, .methods = table, .request_max = REQUEST_MAX};
+        .loop = &s.daemon.loop, .methods = table, .request_max = REQUEST_MAX};
 
-    uv_loop_init(&s.loop);
     list_init(&s.waiting);
     grpc_methods_add(table, methods);
-    int result = io_server_new(&io, &s.io, e);
+    result = io_server_new(&io, &s.io, e);
     if (result == 0) {
         result = start(&s, e);
         if (result < 0)
             io_server_stop(s.io, 0, on_stopped, &s);
-        uv_run(&s.loop, UV_RUN_DEFAULT);
+        uv_run(&s.daemon.loop, UV_RUN_DEFAULT);
         io_server_free(s.io);
     }
     grpc_methods_free(table);
-    uv_loop_close(&s.loop);
+    io_daemon_deinit(&s.daemon);
     return result;
 }

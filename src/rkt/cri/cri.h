@@ -8,10 +8,9 @@
 #ifndef RKT_CRI_CRI_H
 #define RKT_CRI_CRI_H
 
-#include <uv.h>
-
 #include "base/list.h"
 #include "cri.pb-c.h"
+#include "io/daemon.h"
 #include "rkt/conf.h"
 #include "wire/grpc/grpc.h"
 
@@ -34,7 +33,7 @@ struct cri {
     const struct rkt *rkt;
     const struct cri_conf *conf;
     int stage1; /* rkt-stage1, from guard_open, so that it need not execute itself again */
-    uv_loop_t loop;
+    struct io_daemon daemon;
     struct list event_clients; /* of GetContainerEvents */
     struct jobs *jobs;
     struct pods *pods;

@@ -113,7 +113,8 @@ int exec_attach(struct cri *cri, const struct exec_spec *spec, struct exec **ret
         return sock;
     struct attachment *a = xmalloc(sizeof *a);
     *a = (struct attachment){.base.ops = &attach_ops,
-                             .sock = stream_fd_new(&cri->loop, sock, spec->on_event, spec->ctx),
+                             .sock =
+                                 stream_fd_new(&cri->daemon.loop, sock, spec->on_event, spec->ctx),
                              .detaches = r == 0};
     memcpy(a->wanted, spec->streams, sizeof a->wanted);
     *ret = &a->base;

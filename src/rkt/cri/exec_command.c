@@ -263,7 +263,7 @@ int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **re
     struct command *c = xmalloc(sizeof *c);
     *c = (struct command){.base.ops = &command_ops,
                           .pid = pid,
-                          .process = stream_fd_new(&cri->loop, pidfd, on_process_end, c),
+                          .process = stream_fd_new(&cri->daemon.loop, pidfd, on_process_end, c),
                           .report = take_fd(&s.report[0]),
                           .tty = spec->tty,
                           .on_event = spec->on_event,
@@ -271,10 +271,11 @@ int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **re
     for (int i = 0; i < 3; i++) {
         c->wanted[i] = spec->streams[i];
         if (s.ours[i] >= 0)
-            c->stdio[i] = stream_fd_new(&cri->loop, take_fd(&s.ours[i]), c->on_event, c->ctx);
+            c->stdio[i] =
+                stream_fd_new(&cri->daemon.loop, take_fd(&s.ours[i]), c->on_event, c->ctx);
     }
     stream_fd_poll(c->process, true);
-    uv_timer_init(&cri->loop, &c->kill_timer);
+    uv_timer_init(&cri->daemon.loop, &c->kill_timer);
     c->kill_timer.data = c;
     ncommands++;
     *ret = &c->base;

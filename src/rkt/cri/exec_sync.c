@@ -128,7 +128,7 @@ void exec_sync(struct grpc_call *call, const ProtobufCMessage *msg, struct slice
     s->timeout_s = MIN(request->timeout, TIMEOUT_MAX_S);
     buf_init(&s->out, RESPONSE_MAX);
     buf_init(&s->err, RESPONSE_MAX);
-    uv_timer_init(&cri->loop, &s->timer);
+    uv_timer_init(&cri->daemon.loop, &s->timer);
     s->timer.data = s;
     if (s->timeout_s > 0)
         uv_timer_start(&s->timer, on_timeout, (uint64_t)s->timeout_s * 1000, 0);

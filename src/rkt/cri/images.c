@@ -101,7 +101,7 @@ static void collect(struct images *im)
 {
     const struct store_job job = {collect_work, NULL};
     const struct job_spec spec = {with_store, &job, collect_done, .key = "collect images"};
-    const uint64_t now_ms = uv_now(&im->cri->loop);
+    const uint64_t now_ms = uv_now(&im->cri->daemon.loop);
 
     if ((!im->has_garbage && now_ms - im->collected_ms < SWEEP_INTERVAL_MS) ||
         job_is_running(im->cri, spec.key))
@@ -397,8 +397,8 @@ int images_new(struct cri *cri, struct images **ret, struct err *e)
     arena_init(&im->arena, CATALOG_MEMORY_MAX);
     buf_init(&im->usage, USAGE_BYTES_MAX);
     list_init(&im->queries);
-    uv_fs_event_init(&cri->loop, &im->watch);
-    uv_timer_init(&cri->loop, &im->timer);
+    uv_fs_event_init(&cri->daemon.loop, &im->watch);
+    uv_timer_init(&cri->daemon.loop, &im->timer);
     im->watch.data = im->timer.data = im;
     uv_timer_start(&im->timer, on_timer, COLLECT_INTERVAL_MS, COLLECT_INTERVAL_MS);
     r = uv_fs_event_start(&im->watch, on_store_event, records, 0);

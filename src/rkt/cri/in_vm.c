@@ -152,7 +152,7 @@ static int reap_later(struct cri *cri, pid_t pid, struct err *e)
         return err_set(e, pidfd, "watch the connection's process");
     }
     struct child *c = xmalloc(sizeof *c);
-    *c = (struct child){pid, stream_fd_new(&cri->loop, pidfd, reap, c)};
+    *c = (struct child){pid, stream_fd_new(&cri->daemon.loop, pidfd, reap, c)};
     stream_fd_poll(c->process, true);
     return 0;
 }

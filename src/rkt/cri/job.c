@@ -155,7 +155,7 @@ static int start_job(struct cri *cri, const struct job_spec *spec, struct job **
     list_init(&j->waiters);
     list_add_tail(&cri->jobs->running, &j->link);
     cri->jobs->n++;
-    uv_poll_init(&cri->loop, &j->poll, pidfd);
+    uv_poll_init(&cri->daemon.loop, &j->poll, pidfd);
     uv_poll_start(&j->poll, UV_READABLE, on_exit_of_child);
     return 0;
 }

@@ -85,7 +85,7 @@ int cri_metrics_new(struct cri *cri, struct grpc_methods *methods, struct cri_me
         return 0;
     struct cri_metrics *m = *ret = xmalloc(sizeof *m);
     *m = (struct cri_metrics){cri, methods, grpc_times_new(methods, now_ns)};
-    const struct io_server_conf conf = {.loop = &cri->loop,
+    const struct io_server_conf conf = {.loop = &cri->daemon.loop,
                                         .http = handle,
                                         .http_ctx = m,
                                         .body_max = BODY_BYTES_MAX,

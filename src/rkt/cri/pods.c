@@ -285,7 +285,7 @@ static int watch_process(struct sandbox *s, const struct pod *p)
     if (r < 0 || again->state != POD_RUNNING)
         return -ESRCH;
     s->process = xmalloc(sizeof *s->process);
-    uv_poll_init(&s->pods->cri->loop, s->process, take_fd(&fd));
+    uv_poll_init(&s->pods->cri->daemon.loop, s->process, take_fd(&fd));
     s->process->data = s;
     uv_poll_start(s->process, UV_READABLE, on_process_ended);
     return 0;
@@ -482,8 +482,8 @@ int pods_new(struct cri *cri, struct pods **ret, struct err *e)
     pods->cri = cri;
     pods->inotify = inotify;
     list_init(&pods->sandboxes);
-    uv_timer_init(&cri->loop, &pods->retry);
-    uv_poll_init(&cri->loop, &pods->poll, inotify);
+    uv_timer_init(&cri->daemon.loop, &pods->retry);
+    uv_poll_init(&cri->daemon.loop, &pods->poll, inotify);
     pods->poll.data = pods->retry.data = pods;
     uv_poll_start(&pods->poll, UV_READABLE, on_inotify);
     return pods_scan(pods, e);

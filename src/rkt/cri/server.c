@@ -28,7 +28,6 @@ struct server {
     struct cri cri;
     struct grpc_methods *methods;
     struct io_server *io;
-    uv_signal_t signals[2];
 };
 
 void cri_fail(struct grpc_call *c, int code, const struct err *e)
@@ -151,13 +150,12 @@ static void on_stopped(void *ctx)
     pods_close(cri->pods);
 }
 
-static void on_signal(uv_signal_t *signal, int number)
+static void on_stop(void *ctx, int number)
 {
-    struct server *s = signal->data;
+    struct server *s = ctx;
 
     notify_tell(NOTIFY_STOPPING);
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++)
-        uv_close((uv_handle_t *)&s->signals[i], NULL);
+    io_daemon_release_signals(&s->cri.daemon);
     io_server_stop(s->io, GRACE_MS, on_stopped, &s->cri);
 }
 
@@ -183,7 +181,6 @@ static int listen_for_root(struct server *s, struct err *e)
 
 static int start(struct server *s, struct err *e)
 {
-    static const int numbers[] = {SIGINT, SIGTERM};
     const struct grpc_method *const tables[] = {runtime_methods, sandbox_methods, container_methods,
                                                 query_methods,   stats_methods,   image_methods,
                                                 stream_methods,  cadvisor_methods};
@@ -196,11 +193,7 @@ static int start(struct server *s, struct err *e)
     r = r ?: listen_for_root(s, e) ?: sandboxes_sweep(cri, e);
     if (r < 0)
         return r;
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        uv_signal_init(&cri->loop, &s->signals[i]);
-        s->signals[i].data = s;
-        uv_signal_start(&s->signals[i], on_signal, numbers[i]);
-    }
+    io_daemon_on_stop(&cri->daemon, on_stop);
     log_info("cri", "serving", LOG_STR("socket", cri->conf->listen),
              LOG_STR("cgroup-driver",
                      cri->conf->cgroup_driver == DRIVER_SYSTEMD ? "systemd" : "cgroupfs"));
@@ -236,22 +229,25 @@ int cri_serve(const struct rkt *r, const struct cri_conf *conf, struct err *e)
     cleanup_close int stage1 = s.cri.stage1 = guard_open(path, e);
     if (stage1 < 0)
         return stage1;
-    uv_loop_init(&s.cri.loop);
+    int result = io_daemon_init(&s.cri.daemon, &s, e);
+    if (result < 0)
+        return result;
     list_init(&s.cri.event_clients);
     s.methods = grpc_methods_new(&s.cri);
-    int result = io_server_new(
-        &(struct io_server_conf){
-            .loop = &s.cri.loop, .methods = s.methods, .request_max = REQUEST_MAX, .wipe = true},
-        &s.io, e);
+    result = io_server_new(&(struct io_server_conf){.loop = &s.cri.daemon.loop,
+                                                    .methods = s.methods,
+                                                    .request_max = REQUEST_MAX,
+                                                    .wipe = true},
+                           &s.io, e);
     if (result == 0) {
         s.cri.jobs = jobs_new(&s.cri);
         result = start(&s, e);
         if (result < 0)
             io_server_stop(s.io, 0, on_stopped, &s.cri);
-        uv_run(&s.cri.loop, UV_RUN_DEFAULT);
+        uv_run(&s.cri.daemon.loop, UV_RUN_DEFAULT);
         io_server_free(s.io);
     }
     grpc_methods_free(s.methods);
-    uv_loop_close(&s.cri.loop);
+    io_daemon_deinit(&s.cri.daemon);
     return result;
 }

@@ -144,7 +144,7 @@ static void connect_next(struct session *s, struct forward *f)
         f->phase++;
         const int sock = dial(s, f->phase == CONNECTS_IPV4 ? AF_INET : AF_INET6, f->port, &e);
         if (sock >= 0) {
-            f->sock = stream_fd_new(&s->cri->loop, sock, session_step, s);
+            f->sock = stream_fd_new(&s->cri->daemon.loop, sock, session_step, s);
             f->sock->full = true;
             f->active_ms = session_now_ms(s);
             stream_fd_poll(f->sock, false);
@@ -175,7 +175,7 @@ static void connect_first(struct session *s, struct forward *f)
         return;
     }
     f->phase = CONNECTS_GUEST;
-    f->sock = stream_fd_new(&s->cri->loop, sock, session_step, s);
+    f->sock = stream_fd_new(&s->cri->daemon.loop, sock, session_step, s);
     f->active_ms = session_now_ms(s);
     stream_fd_poll(f->sock, true);
 }

@@ -19,7 +19,7 @@ static size_t held_bytes;
 
 uint64_t session_now_ms(const struct session *s)
 {
-    return uv_now(&s->cri->loop);
+    return uv_now(&s->cri->daemon.loop);
 }
 
 /* Output. */
@@ -282,14 +282,14 @@ static void on_tick(uv_timer_t *tick)
 
 void session_start(struct session *s, int sock, struct slice response)
 {
-    s->sock = stream_fd_new(&s->cri->loop, sock, session_step, s);
+    s->sock = stream_fd_new(&s->cri->daemon.loop, sock, session_step, s);
     s->active_ms = session_now_ms(s);
     spdy_reader_init(&s->spdy);
     websocket_reader_init(&s->websocket, MESSAGE_MAX);
     buf_init(&s->decoded, MESSAGE_MAX);
     buf_init(&s->out, OUTPUT_MAX);
     buf_append_slice(&s->out, response);
-    uv_timer_init(&s->cri->loop, &s->tick);
+    uv_timer_init(&s->cri->daemon.loop, &s->tick);
     s->tick.data = s;
     uv_timer_start(&s->tick, on_tick, TICK_MS, TICK_MS);
     s->state = xcalloc(1, s->handler->state_size);

@@ -99,7 +99,7 @@ static void expire_tokens(struct streams *streams, uint64_t now_ms)
 
 static struct token *find_token(struct streams *streams, struct slice path)
 {
-    expire_tokens(streams, uv_now(&streams->cri->loop));
+    expire_tokens(streams, uv_now(&streams->cri->daemon.loop));
     list_for_each (it, &streams->tokens) {
         struct token *t = container_of(it, struct token, link);
         const struct slice prefix = slice_str(t->route->path);
@@ -115,7 +115,7 @@ static int issue_token(struct grpc_call *call, const struct route *route, const 
                        const struct stream_request *request, struct err *e)
 {
     struct streams *streams = ((struct cri *)grpc_call_app(call))->streams;
-    const uint64_t now_ms = uv_now(&streams->cri->loop);
+    const uint64_t now_ms = uv_now(&streams->cri->daemon.loop);
     Cri__UrlResponse response = CRI__URL_RESPONSE__INIT;
     uint8_t random[TOKEN_BYTES];
 
@@ -296,7 +296,7 @@ static bool write_upgrade(const struct http_request *req, const struct stream_pr
 
 static bool has_spare_descriptors(struct streams *streams)
 {
-    cleanup_close int next = fcntl(uv_backend_fd(&streams->cri->loop), F_DUPFD_CLOEXEC, 0);
+    cleanup_close int next = fcntl(uv_backend_fd(&streams->cri->daemon.loop), F_DUPFD_CLOEXEC, 0);
 
     return next >= 0 && stream_fd_is_spare(next);
 }
@@ -347,7 +347,7 @@ static void on_request(void *ctx, struct http_exchange *x)
 int streams_new(struct cri *cri, struct streams **ret, struct err *e)
 {
     struct streams *streams = xcalloc(1, sizeof *streams);
-    const struct io_server_conf conf = {.loop = &cri->loop,
+    const struct io_server_conf conf = {.loop = &cri->daemon.loop,
                                         .http = on_request,
                                         .http_ctx = streams,
                                         .body_max = BODY_MAX,

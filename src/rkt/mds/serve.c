@@ -1,10 +1,10 @@
 #include "rkt/mds/serve.h"
 
 #include <fcntl.h>
-#include <signal.h>
 
 #include "base/file.h"
 #include "crypto/digest.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "rkt/mds/answer.h"
 #include "rkt/pod/elsewhere.h"
@@ -19,8 +19,7 @@
 struct service {
     const struct rkt *rkt;
     uint8_t key[MDS_KEY_BYTES];
-    uv_loop_t loop;
-    uv_signal_t signals[2];
+    struct io_daemon daemon;
     struct io_server *server;
 };
 
@@ -139,30 +138,12 @@ static void on_request(void *ctx, struct http_exchange *x)
 /* ---- the service --------------------------------------------------------------------------------
  */
 
-static void on_stopped(void *ctx)
+static void on_stop(void *ctx, int number)
 {
-    /* The loop has nothing left, and ends. */
-}
+    struct service *s = ctx;
 
-static void on_signal(uv_signal_t *signal, int number)
-{
-    struct service *s = signal->data;
-
-    for (size_t i = 0; i < ARRAY_LEN(s->signals); i++)
-        uv_close((uv_handle_t *)&s->signals[i], NULL);
-    io_server_stop(s->server, GRACE_MS, on_stopped, NULL);
-}
-
-static void catch_signals(struct service *s)
-{
-    static const int numbers[] = {SIGINT, SIGTERM};
-
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        uv_signal_init(&s->loop, &s->signals[i]);
-        s->signals[i].data = s;
-        uv_signal_start(&s->signals[i], on_signal, numbers[i]);
-    }
-    signal(SIGPIPE, SIG_IGN);
+    io_daemon_release_signals(&s->daemon);
+    io_server_stop(s->server, GRACE_MS, NULL, NULL);
 }
 
 /* One for all services of this data folder, so that a signature outlives the one that made it. */
@@ -185,7 +166,7 @@ static int get_key(struct service *s, struct err *e)
 int mds_serve(const struct rkt *r, uint16_t port, void (*ready)(uint16_t port), struct err *e)
 {
     struct service s = {.rkt = r};
-    const struct io_server_conf conf = {.loop = &s.loop,
+    const struct io_server_conf conf = {.loop = &s.daemon.loop,
                                         .http = on_request,
                                         .http_ctx = &s,
                                         .body_max = BODY_MAX,
@@ -194,19 +175,18 @@ int mds_serve(const struct rkt *r, uint16_t port, void (*ready)(uint16_t port), 
 
     if (rc < 0)
         return rc;
-    uv_loop_init(&s.loop);
-    rc = io_server_new(&conf, &s.server, e);
+    rc = io_daemon_init(&s.daemon, &s, e) ?: io_server_new(&conf, &s.server, e);
     if (rc < 0)
         return rc;
     rc = io_server_listen(s.server, "0.0.0.0", port, NULL, &port, e);
     if (rc == 0) {
-        catch_signals(&s);
+        io_daemon_on_stop(&s.daemon, on_stop);
         ready(port);
     } else {
-        io_server_stop(s.server, 0, on_stopped, NULL);
+        io_server_stop(s.server, 0, NULL, NULL);
     }
-    uv_run(&s.loop, UV_RUN_DEFAULT);
+    uv_run(&s.daemon.loop, UV_RUN_DEFAULT);
     io_server_free(s.server);
-    uv_loop_close(&s.loop);
+    io_daemon_deinit(&s.daemon);
     return rc;
 }

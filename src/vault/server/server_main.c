@@ -1,7 +1,6 @@
 /* vault server: reads its settings, opens the store, listens, and runs until it is told to end. */
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -9,7 +8,9 @@
 #include "base/map_fault.h"
 #include "base/notify.h"
 #include "base/opt.h"
+#include "base/process.h"
 #include "crypto/locked.h"
+#include "io/daemon.h"
 #include "io/server.h"
 #include "io/server_timeouts.h"
 #include "io/tls_validity.h"
@@ -86,7 +87,7 @@ struct chore {
 struct daemon {
     struct flags flags;
     struct server_conf conf;
-    uv_loop_t loop;
+    struct io_daemon daemon;
     struct pool *pool;
     struct storage storage;
     struct vault *vault;
@@ -94,7 +95,6 @@ struct daemon {
     struct front *front;
     struct io_server *io;
     struct served served[CONF_LISTENERS_MAX];
-    uv_signal_t signals[3];
     uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
     struct chore tick, sweep, reopen;
@@ -136,7 +136,7 @@ static void chore_start(struct daemon *d, struct chore *c, void (*work)(struct d
                         uint64_t every_ms)
 {
     *c = (struct chore){.daemon = d, .work = work};
-    uv_timer_init(&d->loop, &c->timer);
+    uv_timer_init(&d->daemon.loop, &c->timer);
     uv_timer_start(&c->timer, on_chore, every_ms, every_ms);
 }
 
@@ -220,8 +220,9 @@ static void publish_validity(struct daemon *d)
     __atomic_store_n(&d->vault->certificate_expiry_s, first.expiry_s, __ATOMIC_RELEASE);
 }
 
-static void reload(struct daemon *d)
+static void on_reload(void *ctx, int number)
 {
+    struct daemon *d = ctx;
     struct err e = {0};
 
     for (size_t i = 0; i < d->conf.nlisteners; i++)
@@ -248,8 +249,7 @@ static void on_disconnected(void *ctx)
     outside_end(d->vault->outside);
     seal_stop(d->vault->seal);
     pool_stop(d->pool, on_pool_closed, d);
-    for (size_t i = 0; i < ARRAY_LEN(d->signals); i++)
-        uv_close((uv_handle_t *)&d->signals[i], NULL);
+    io_daemon_release_signals(&d->daemon);
     uv_close((uv_handle_t *)&d->tick.timer, NULL);
     uv_close((uv_handle_t *)&d->sweep.timer, NULL);
     uv_close((uv_handle_t *)&d->reopen.timer, NULL);
@@ -263,20 +263,15 @@ static void on_io_stopped(void *ctx)
     cluster_disconnect(d->storage.cluster, on_disconnected, d);
 }
 
-static void on_signal(uv_signal_t *s, int number)
+static void on_stop(void *ctx, int number)
 {
-    struct daemon *d = s->data;
+    struct daemon *d = ctx;
 
-    if (number == SIGHUP) {
-        reload(d);
-        return;
-    }
     if (d->ending)
         return;
     d->ending = true;
     notify_tell(NOTIFY_STOPPING);
     fputs("==> Vault shutdown triggered\n", stderr);
-    notify_tell(NOTIFY_STOPPING);
     front_stop(d->front);
     io_server_stop(d->io, STOP_GRACE_MS, on_io_stopped, d);
 }
@@ -387,16 +382,6 @@ static void prepare_tpm(const struct server_conf *c)
                  LOG_STR("file", left));
 }
 
-static void raise_files(void)
-{
-    struct rlimit l;
-
-    if (getrlimit(RLIMIT_NOFILE, &l) == 0) {
-        l.rlim_cur = l.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &l);
-    }
-}
-
 static bool lockout_disabled(void)
 {
     bool said = false;
@@ -419,7 +404,8 @@ static void log_storage(const struct server_conf *c)
 
 static int open_link(struct daemon *d, struct err *e)
 {
-    int r = d->conf.nlinks ? link_new(&d->loop, d->conf.links, d->conf.nlinks, &d->link, e) : 0;
+    int r =
+        d->conf.nlinks ? link_new(&d->daemon.loop, d->conf.links, d->conf.nlinks, &d->link, e) : 0;
 
     if (r == 0 || !server_conf_has_raft_node(&d->conf))
         return r;
@@ -457,7 +443,7 @@ static int open_vault(struct daemon *d, struct err *e)
     if (r == 0)
         r = storage_open(&d->conf, d->pool, &d->storage, e);
     if (r == 0)
-        r = storage_open_raft(&d->conf, &d->loop, &d->storage, e);
+        r = storage_open_raft(&d->conf, &d->daemon.loop, &d->storage, e);
     if (r == ERR_CONFIG && d->conf.cluster_addr_mistake) /* A member cannot go on alone. */
         return err_say(e, r, "%s", d->conf.cluster_addr_mistake);
     if (r < 0)
@@ -529,7 +515,7 @@ static int make_tls(const struct listener_conf *l, struct tls_context **ret, str
 
 static int listen_all(struct daemon *d, struct err *e)
 {
-    struct io_server_conf ic = {.loop = &d->loop,
+    struct io_server_conf ic = {.loop = &d->daemon.loop,
                                 .http = front_http,
                                 .sinks = front_sinks,
                                 .proxied = front_proxied,
@@ -629,23 +615,17 @@ static int write_pid(const struct daemon *d, struct err *e)
 
 static void catch_signals(struct daemon *d)
 {
-    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
-        uv_signal_init(&d->loop, &d->signals[i]);
-        d->signals[i].data = d;
-        uv_signal_start(&d->signals[i], on_signal, numbers[i]);
-    }
+    io_daemon_on_stop(&d->daemon, on_stop);
+    io_daemon_on_signal(&d->daemon, SIGHUP, on_reload);
     d->ticked_ns = clock_mono_ns(&clock_system);
     chore_start(d, &d->tick, tick, ROTATIONS_MS);
     chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);
     d->reopen = (struct chore){.daemon = d, .work = reopen};
-    uv_timer_init(&d->loop, &d->reopen.timer);
-    uv_timer_init(&d->loop, &d->log_tick);
+    uv_timer_init(&d->daemon.loop, &d->reopen.timer);
+    uv_timer_init(&d->daemon.loop, &d->log_tick);
     d->log_tick.data = d;
     if (d->log_file)
         uv_timer_start(&d->log_tick, on_log_tick, LOG_TICK_MS, LOG_TICK_MS);
-    signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN); /* A limit on the size of files then fails the write alone. */
 }
 
@@ -659,9 +639,11 @@ static int start(struct daemon *d, struct err *e)
         return r;
     protect(d);
     prepare_tpm(&d->conf);
-    raise_files();
-    uv_loop_init(&d->loop);
-    r = pool_new(&d->loop, WORKERS, 0, &d->pool);
+    process_raise_file_limit();
+    r = io_daemon_init(&d->daemon, d, e);
+    if (r < 0)
+        return r;
+    r = pool_new(&d->daemon.loop, WORKERS, 0, &d->pool);
     if (r < 0)
         return err_set(e, r, "start worker threads");
     r = open_vault(d, e);
@@ -671,8 +653,8 @@ static int start(struct daemon *d, struct err *e)
         r = name_node_in_headers(d, e);
     if (r < 0)
         return r;
-    d->front = front_new(d->vault, d->pool, &d->loop);
-    front_connect(d->front, d->link, &d->loop);
+    d->front = front_new(d->vault, d->pool, &d->daemon.loop);
+    front_connect(d->front, d->link, &d->daemon.loop);
     r = listen_all(d, e);
     if (r == 0)
         r = write_pid(d, e);
@@ -706,7 +688,7 @@ static void finish(struct daemon *d)
         tls_context_free(d->served[i].tls);
     if (d->conf.pid_file)
         unlink(d->conf.pid_file);
-    uv_loop_close(&d->loop);
+    io_daemon_deinit(&d->daemon);
     log_file_close(d->log_file);
     server_conf_deinit(&d->conf);
 }
@@ -790,7 +772,7 @@ int vault_server_main(int argc, char **argv)
     }
     if (!serves)
         return 0;
-    uv_run(&d.loop, UV_RUN_DEFAULT);
+    uv_run(&d.daemon.loop, UV_RUN_DEFAULT);
     finish(&d);
     opt_free(&opts);
     return 0;

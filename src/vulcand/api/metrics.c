@@ -46,8 +46,7 @@ static void respond(uv_work_t *work, int status)
     if (s->exchange && s->result < 0)
         respond_message(s->exchange, 500, "the response is too large");
     else if (s->exchange)
-        http_reply(s->exchange, 200, "text/plain; version=0.0.4; charset=utf-8",
-                   buf_slice(&s->text));
+        http_reply(s->exchange, 200, METRICS_CONTENT_TYPE, buf_slice(&s->text));
     buf_deinit(&s->text);
     n_scrapes--;
 }

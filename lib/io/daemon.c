@@ -1,0 +1,46 @@
+#include "io/daemon.h"
+
+int io_daemon_init(struct io_daemon *d, void *ctx, struct err *e)
+{
+    *d = (struct io_daemon){0};
+    const int r = uv_loop_init(&d->loop);
+
+    if (r < 0)
+        return err_set(e, r, "make an event loop");
+    d->loop.data = ctx;
+    (void)signal(SIGPIPE, SIG_IGN); /* libuv writes without MSG_NOSIGNAL. */
+    return 0;
+}
+
+void io_daemon_deinit(struct io_daemon *d)
+{
+    assert(d->n_signals == 0);
+    uv_loop_close(&d->loop);
+}
+
+static void dispatch(uv_signal_t *handle, int number)
+{
+    container_of(handle, struct io_daemon_signal, handle)->handler(handle->loop->data, number);
+}
+
+void io_daemon_on_signal(struct io_daemon *d, int number, io_daemon_handler *handler)
+{
+    assert(d->n_signals < IO_DAEMON_SIGNALS_MAX);
+    struct io_daemon_signal *s = &d->signals[d->n_signals++];
+
+    s->handler = handler;
+    uv_signal_init(&d->loop, &s->handle);
+    uv_signal_start(&s->handle, dispatch, number);
+}
+
+void io_daemon_on_stop(struct io_daemon *d, io_daemon_handler *handler)
+{
+    io_daemon_on_signal(d, SIGINT, handler);
+    io_daemon_on_signal(d, SIGTERM, handler);
+}
+
+void io_daemon_release_signals(struct io_daemon *d)
+{
+    while (d->n_signals > 0)
+        uv_close((uv_handle_t *)&d->signals[--d->n_signals].handle, NULL);
+}
