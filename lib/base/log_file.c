@@ -30,7 +30,7 @@ static void split_path(struct log_file *f, const struct log_file_conf *c)
     f->dir = xasprintf("%.*s", (int)(name - c->path), c->path);
     f->stem =
         dot ? xasprintf("%.*s", (int)(dot - name), name) : xstrdup(*name ? name : c->default_name);
-    f->ext = xstrdup(dot ?: ".log");
+    f->ext = xstrdup(dot ?: (c->exact_name ? "" : ".log"));
 }
 
 /* The caller frees the results of these two. */
@@ -68,13 +68,23 @@ static bool is_timed_name(const struct log_file *f, const char *name)
            strcmp(name + n + 1 + TIME_DIGITS, f->ext) == 0;
 }
 
-static void remove_old_files(const struct log_file *f)
+static bool is_expired(const struct log_file *f, const char *timed_name, uint64_t now_ns)
 {
+    const uint64_t rotated_ns = strtoull(timed_name + strlen(f->stem) + 1, NULL, 10);
+
+    return f->conf.keep_days && rotated_ns < now_ns &&
+           (now_ns - rotated_ns) / (NS_PER_S * 86400) >= f->conf.keep_days;
+}
+
+static void remove_old_files(const struct log_file *f, uint64_t now_ns)
+{
+    if (!f->conf.max_files && !f->conf.keep_days)
+        return;
     /* With LOG_ROTATE_CREATE, the newest such name is the file in use. */
     uint64_t keep =
         (uint64_t)MAX(f->conf.max_files, (int64_t)0) + (f->conf.rotation == LOG_ROTATE_CREATE);
     struct dirent **entries = NULL;
-    int n = f->conf.max_files ? scandir(*f->dir ? f->dir : ".", &entries, NULL, alphasort) : 0;
+    int n = scandir(*f->dir ? f->dir : ".", &entries, NULL, alphasort);
 
     while (n-- > 0) {
         cleanup_free struct dirent *entry = entries[n];
@@ -82,10 +92,10 @@ static void remove_old_files(const struct log_file *f)
 
         if (!is_timed_name(f, entry->d_name))
             continue;
-        if (keep > 0)
-            keep--;
-        else
+        if ((f->conf.max_files && keep == 0) || is_expired(f, entry->d_name, now_ns))
             unlink(path);
+        else if (keep > 0)
+            keep--;
     }
     free((void *)entries);
 }
@@ -111,7 +121,7 @@ static void create_next_if_due(void *file, uint64_t now_ns)
     cleanup_free char *path = is_due(f, now_ns) ? timed_path(f, now_ns) : NULL;
     if (path && switch_to(f, path) == 0) {
         f->opened_ns = now_ns;
-        remove_old_files(f);
+        remove_old_files(f, now_ns);
     }
     pthread_mutex_unlock(&f->lock);
 }
@@ -133,7 +143,7 @@ int log_file_open(const struct log_file_conf *c, uint64_t now_ns, struct log_fil
         return creates ? err_set(e, r, "%s", path) : err_set(e, r, "open log_file '%s'", path);
     }
     if (creates) {
-        remove_old_files(f);
+        remove_old_files(f, now_ns);
         log_hooks.rotate = create_next_if_due;
     }
     log_hooks.file = f;
@@ -157,8 +167,11 @@ void log_file_reopen(struct log_file *f)
 void log_file_rotate(struct log_file *f, uint64_t now_ns)
 {
     assert(f->conf.rotation == LOG_ROTATE_RENAME);
-    if (!is_due(f, now_ns))
+    if (!is_due(f, now_ns)) {
+        if (f->conf.keep_days)
+            remove_old_files(f, now_ns);
         return;
+    }
     cleanup_free char *from = plain_path(f);
     cleanup_free char *to = timed_path(f, now_ns);
     if (rename(from, to) == 0) {
@@ -168,7 +181,7 @@ void log_file_rotate(struct log_file *f, uint64_t now_ns)
         log_warn("core", "log_file not renamed", LOG_STR("error", strerror(errno)));
     }
     log_file_reopen(f);
-    remove_old_files(f);
+    remove_old_files(f, now_ns);
 }
 
 void log_file_close(struct log_file *f)

@@ -19,12 +19,14 @@ enum log_rotation {
 };
 
 struct log_file_conf {
-    const char *path;         /* Without an extension it gets ".log". */
+    const char *path;         /* Without an extension it gets ".log", unless exact_name is set. */
     const char *default_name; /* The file's name if the path ends with a slash. */
     enum log_rotation rotation;
     uint64_t max_bytes;  /* The file is rotated once it has this size. 0: no limit. */
     uint64_t max_age_ns; /* The file is rotated after this time. 0: no limit. */
     int64_t max_files;   /* How many rotated files are kept. 0: all. Negative: none. */
+    uint64_t keep_days;  /* With LOG_ROTATE_RENAME, how long rotated files are kept. 0: no limit. */
+    bool exact_name;
 };
 
 struct log_file;
@@ -34,7 +36,7 @@ struct log_file;
 int log_file_open(const struct log_file_conf *c, uint64_t now_ns, struct log_file **ret,
                   struct err *e);
 /* With LOG_ROTATE_RENAME, call this every few seconds, from one thread. It rotates the file if that
- * is due. After a failure, which it logs, lines go on to the old file. */
+ * is due, and removes old ones. After a failure, which it logs, lines go on to the old file. */
 void log_file_rotate(struct log_file *f, uint64_t now_ns);
 /* With LOG_ROTATE_RENAME, opens the path again, in case the file was moved away. f may be NULL. */
 void log_file_reopen(struct log_file *f);

@@ -129,6 +129,25 @@ static void the_newest_old_files_are_kept(void **state)
     log_file_close(f);
 }
 
+static void rotated_files_expire_while_nothing_is_logged(void **state)
+{
+    cleanup_free char *path = xasprintf("%s/e", dir);
+    const struct log_file_conf c = {path, "etcd", .max_bytes = 1, .keep_days = 1,
+                                    .exact_name = true};
+    struct log_file *f;
+
+    assert_int_equal(log_file_open(&c, NS_PER_S, &f, NULL), 0);
+    log_info("test", "a line");
+    log_file_rotate(f, 2 * NS_PER_S);
+    log_file_rotate(f, NS_PER_S); /* The clock has been set back. */
+    log_file_rotate(f, 86401 * NS_PER_S);
+    assert_true(size_of("e-0000000002000000000") > 0);
+    log_file_rotate(f, 86402 * NS_PER_S);
+    assert_int_equal(count(false), 1);
+    assert_int_equal(size_of("e"), 0);
+    log_file_close(f);
+}
+
 static void a_file_that_cannot_be_put_away_is_left_for_an_hour(void **state)
 {
     struct log_file *f = open_at("v.log", 1, 0);
@@ -211,6 +230,7 @@ int main(void)
         T(lines_go_to_the_file_until_it_is_closed),
         T(a_file_that_is_full_or_old_is_put_away),
         T(the_newest_old_files_are_kept),
+        T(rotated_files_expire_while_nothing_is_logged),
         T(a_file_that_cannot_be_put_away_is_left_for_an_hour),
         T(somebody_else_may_move_the_file),
         T(files_of_others_are_not_removed),

@@ -493,10 +493,11 @@ def test_weak_cipher_suites_are_left_out(new_server):
 
 
 @needs_ours
-def test_the_log_is_rotated(new_server, tmp_path):
-    log, old, foreign = tmp_path / "a.log", tmp_path / f"a-{10**18}.log", tmp_path / "a-2001.log"
+@pytest.mark.parametrize("ext", [".log", ""])
+def test_the_log_is_rotated(new_server, tmp_path, ext):
+    log, old, foreign = tmp_path / f"a{ext}", tmp_path / f"a-{10**18}{ext}", tmp_path / f"a-2001{ext}"
     for path in log, old, foreign:
         path.write_bytes(bytes(1 << 20))
     new_server(args=["--enable-log-rotation", f"--log-outputs={log},stderr", '--log-rotation-config-json={"maxsize":1,"maxage":1}']).start()
     until(lambda: not old.exists())
-    assert log.stat().st_size < 1 << 20 and foreign.exists() and len(list(tmp_path.glob("a-*.log"))) == 2
+    assert log.stat().st_size < 1 << 20 and foreign.exists() and len(list(tmp_path.glob(f"a-*{ext}"))) == 2

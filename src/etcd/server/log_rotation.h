@@ -9,8 +9,6 @@
 /* It lasts as long as the process. */
 struct log_rotator {
     struct log_file *file; /* NULL until it is opened. */
-    const char *path;      /* Borrowed. */
-    uint64_t max_age_days; /* Of rotated files. 0: no limit. */
 };
 
 /* Makes the log write to the path too. config is the JSON of --log-rotation-config-json, or NULL.
