@@ -209,8 +209,8 @@ static int may_replace(const char *path, bool part, struct err *e)
                    path);
 }
 
-/* Puts upstream's format in the place of ours, which is all that a member of 0.2 sends. */
-static int convert(const char *part, struct err *e)
+/* Saves upstream's format at path. The part has ours, which is all that a member of 0.2 sends. */
+static int convert(const char *part, const char *path, struct err *e)
 {
     cleanup_free char *made = xasprintf("%s.bbolt", part);
     cleanup_buf struct buf said = {.max = EXPORT_CHARS_MAX};
@@ -221,7 +221,36 @@ static int convert(const char *part, struct err *e)
     unlink(made);
     if (ctl_ask_etcdutl((const char *const[]){"etcdutl", "export", "--", part, made, NULL}, &said))
         return err_say(e, ERR_FORMAT, "the snapshot could not be converted; nothing was saved");
-    return rename(made, part) < 0 ? err_set(e, -errno, "could not rename %s to %s", made, part) : 0;
+    r = rename(made, path) < 0 ? err_set(e, -errno, "could not rename %s to %s", made, path) : 0;
+    if (r < 0)
+        unlink(made);
+    return r;
+}
+
+/* Only the holder of a part's lock may rename or remove it. A file system without locks does not
+ * prevent a backup. Returns a descriptor, -EEXIST if another save has the name, or a negated errno.
+ */
+static int lock_part(const char *part, int flags)
+{
+    cleanup_close int fd = open(part, O_RDWR | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
+    struct stat opened, named;
+
+    if (fd < 0 || fstat(fd, &opened) < 0)
+        return -errno;
+    if (file_lock(fd, 0) == -EWOULDBLOCK || lstat(part, &named) < 0 ||
+        named.st_ino != opened.st_ino)
+        return -EEXIST;
+    return take_fd(&fd);
+}
+
+/* Replaces what a killed save has left. Returns the same as lock_part. */
+static int create_part(const char *part)
+{
+    cleanup_close int old = lock_part(part, 0);
+
+    if (old != -EEXIST && old != -ENOENT && unlink(part) < 0)
+        return -errno;
+    return lock_part(part, O_CREAT | O_EXCL);
 }
 
 static int save_file(struct client *c, const char *path, struct received *in, struct err *e)
@@ -239,22 +268,26 @@ static int save_file(struct client *c, const char *path, struct received *in, st
         r = may_replace(part, true, e);
     if (r < 0)
         return r;
-    unlink(part);
-    cleanup_close int fd = open(part, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    cleanup_close int fd = create_part(part);
+    if (fd == -EEXIST)
+        return err_say(e, ERR_IN_USE,
+                       "another snapshot is being saved to %s; wait for it, or give another name",
+                       path);
     if (fd < 0)
-        return err_set(e, -errno, "could not open %s", part);
+        return err_set(e, fd, "could not open %s", part);
     in->fd = fd;
     r = fetch(c, in, e);
     if (r == 0 && fsync(fd) < 0)
         r = err_set(e, -errno, "sync %s", part);
-    if (r == 0 && in->wants_bbolt && !in->is_bbolt)
-        r = convert(part, e);
-    if (r == 0 && rename(part, path) < 0)
+    const bool converts = in->wants_bbolt && !in->is_bbolt;
+    if (r == 0 && converts)
+        r = convert(part, path, e);
+    else if (r == 0 && rename(part, path) < 0)
         r = err_set(e, -errno, "could not rename %s to %s", part, path);
-    if (r < 0) {
+    if (r < 0 || converts)
         unlink(part);
+    if (r < 0)
         return r;
-    }
     r = file_sync_parent(AT_FDCWD, path);
     return r < 0 ? err_set(e, r, "sync the directory of %s", path) : 0;
 }

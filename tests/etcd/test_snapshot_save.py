@@ -99,6 +99,15 @@ def test_a_snapshot_is_replaced(tmp_path, shared):
         assert not (tmp_path / "s.db.part").exists()
 
 
+def test_a_second_save_to_one_name_is_refused(tmp_path, shared):
+    path, second = tmp_path / "s.db", []
+    with Sender([PAGES, SUM], wait=lambda: second.append(save(shared, path))) as server:
+        first = save(server, path)
+    assert second[0].returncode == 5 and "another snapshot is being saved" in second[0].stderr, second
+    assert first.returncode == 0, first
+    assert list(tmp_path.iterdir()) == [path] and path.read_bytes() == PAGES + SUM
+
+
 @pytest.mark.parametrize("name, content", [
     ("s.db", b"a letter"),
     ("s.db", PAGES),  # a member's live store has no sum behind it
