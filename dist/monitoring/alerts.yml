@@ -42,9 +42,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "The last backup of the server at {{ $labels.instance }} has failed."}
       - alert: FleetBackupOld
-        expr: time() - max(stead_fleet_backup_timestamp_seconds) > 2 * 86400
+        expr: >
+          time() - max(stead_fleet_backup_timestamp_seconds) > 2 * 86400
+          or absent(stead_fleet_backup_timestamp_seconds)
+          and count(stead_fleet_backup_failed) and count(stead_fleet_backup_failed offset 2d)
         labels: {severity: warning}
-        annotations: {summary: "The fleet's newest backup is over two days old."}
+        annotations: {summary: "The fleet has made no backup for over two days."}
 
   - name: stead-etcd
     rules:

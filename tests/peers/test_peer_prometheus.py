@@ -100,6 +100,15 @@ def test_an_alert_fires_alone_and_only_for_its_cause(alert, tmp_path):
     promtool("test", "rules", tmp_path / "test.json")
 
 
+def test_a_fleet_has_two_days_for_its_first_backup(tmp_path):
+    series = {"stead_fleet_backup_failed": "0x3100", "stead_fleet_backup_timestamp_seconds": f"_x3000 {50 * 3600}x100"}
+    test = {"interval": "1m", "input_series": [{"series": name, "values": values} for name, values in series.items()],
+            "promql_expr_test": [{"expr": f"count({alerts()['FleetBackupOld']}) or vector(0)", "eval_time": f"{hour}h",
+                                  "exp_samples": [{"labels": "{}", "value": firing}]} for hour, firing in ((47, 0), (49, 1), (51, 0))]}
+    (tmp_path / "test.json").write_text(json.dumps({"rule_files": [str(ALERTS)], "tests": [test]}))
+    promtool("test", "rules", tmp_path / "test.json")
+
+
 @contextlib.contextmanager
 def relay(scrapes):
     """Serves each job's metrics at /JOB, because flanneld is in another network. Gives the port."""

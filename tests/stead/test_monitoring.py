@@ -13,7 +13,7 @@ JOB_OF_PREFIX = {"stead": "etcd", "rkt": "rkt-cri"}
 def selectors():
     """The job, the metric and the label matchers of each selector in a query, except those of Prometheus' own `up`."""
     for query in *alerts().values(), *dashboard_queries():
-        query = re.sub(r"\[.*?\]|\b(by|without) \(.*?\)", "", query)
+        query = re.sub(r"\[.*?\]|\b(by|without) \(.*?\)| offset \w+", "", query)
         for name, labels in re.findall(r"\b([a-z]\w*)\b(?! *\()(\{.*?\})?", re.sub(r" (and|or) ", " * ", query)):
             matchers = dict(re.findall(r'(\w+)="(.*?)"', labels))
             prefix = name.replace("stead_fleet_", "fleet_").split("_")[0]
