@@ -26,6 +26,9 @@ dep_bbolt_reader = declare_dependency(link_with: lib_bbolt_reader, dependencies:
 lib_tar = static_library('wire_tar', 'tar.c', include_directories: inc, dependencies: dep_base)
 dep_tar = declare_dependency(link_with: lib_tar, dependencies: dep_base)
 
+lib_secretbox = static_library('secretbox', 'secretbox.c', include_directories: inc, dependencies: [dep_json, dep_sodium])
+dep_secretbox = declare_dependency(link_with: lib_secretbox, dependencies: [dep_json, dep_sodium])
+
 lib_dns = static_library('dns', 'dns/message.c', 'dns/name.c', include_directories: inc, dependencies: dep_base)
 dep_dns = declare_dependency(link_with: lib_dns, dependencies: dep_base)
 
@@ -70,6 +73,7 @@ unit_tests += [
   ['wire', 'json_indent', files('json/test_json_indent.c'), dep_json],
   ['wire', 'pb', files('pb/test_pb.c'), dep_wire],
   ['wire', 'pb_json', files('pb/test_pb_json.c'), dep_wire],
+  ['wire', 'secretbox', files('test_secretbox.c'), dep_secretbox],
   ['wire', 'spdy', files('http/test_spdy.c'), dep_spdy],
   ['wire', 'toml', files('config/test_toml.c'), dep_toml],
   ['wire', 'yaml', files('config/test_yaml.c'), dep_yaml],

@@ -1,4 +1,4 @@
-deps = [dep_vulcand_expr, dep_crypto, dep_wire, dep_template_regex, dep_sodium]
+deps = [dep_vulcand_expr, dep_crypto, dep_wire, dep_template_regex, dep_secretbox, dep_sodium]
 lib_vulcand_model = static_library('vulcand_model',
   'cbreaker.c', 'check.c', 'fields.c', 'key.c', 'middleware.c', 'model.c', 'seal.c', 'tls.c', 'trace.c',
   include_directories: inc, dependencies: deps)

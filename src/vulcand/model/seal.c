@@ -8,8 +8,8 @@
 #include "crypto/pkey.h"
 #include "crypto/x509/read.h"
 #include "vulcand/model/check.h"
+#include "wire/secretbox.h"
 
-#define ENCRYPTION        "secretbox.v1"
 #define SECURITY_BITS_MIN 80 /* OpenSSL's security level 1, at which the listeners run */
 
 struct sealed {
@@ -66,39 +66,26 @@ int model_seal(const struct model_seal_key *key, const struct model_key_pair *pa
     crypto_secretbox_easy(box, plain.p, plain.n, nonce, key->bytes);
     buf_wipe(&plain);
     return write_object(out, sealed_fields,
-                        &(struct sealed){ENCRYPTION, {box, n}, {nonce, sizeof nonce}});
-}
-
-static bool read_object(struct slice text, const struct field *fields, void *base,
-                        struct model_block **memory)
-{
-    cleanup_secret_arena struct arena a;
-    struct json *tree;
-    struct err e;
-
-    arena_init(&a, MODEL_TREE_MAX);
-    return json_parse(&a, text, &tree, &e) == 0 && fields_read(fields, tree, base, memory, &e) == 0;
+                        &(struct sealed){SECRETBOX_ENCRYPTION, {box, n}, {nonce, sizeof nonce}});
 }
 
 int model_unseal(const struct model_seal_key *key, struct slice sealed, struct model_block **memory,
                  struct model_key_pair *ret, struct err *e)
 {
-    cleanup_blocks struct model_block *scratch = NULL;
-    struct sealed s = {0};
+    cleanup_secret_arena struct arena a;
+    struct slice plain;
+    struct json *tree;
+    struct err unused;
 
-    if (sodium_init() < 0)
-        abort();
-    if (!read_object(sealed, sealed_fields, &s, &scratch) ||
-        strcmp(s.encryption, ENCRYPTION) != 0 || s.nonce.n != crypto_secretbox_NONCEBYTES ||
-        s.box.n < crypto_secretbox_MACBYTES)
-        return err_set(e, ERR_MALFORMED, "the key pair is not sealed with " ENCRYPTION);
-    size_t n = s.box.n - crypto_secretbox_MACBYTES;
-    uint8_t *plain = block_new(&scratch, n);
-
-    if (crypto_secretbox_open_easy(plain, s.box.p, s.box.n, s.nonce.p, key->bytes) != 0)
-        return err_set(e, ERR_CONFIG, "the key pair is damaged, or sealed with another -sealKey");
+    arena_init(&a, MODEL_TREE_MAX);
+    const int r = secretbox_open(&a, key->bytes, sealed, &plain);
+    if (r == ERR_CONFIG)
+        return err_set(e, r, "the key pair is damaged, or sealed with another -sealKey");
+    if (r < 0)
+        return err_set(e, r, "the key pair is not sealed with " SECRETBOX_ENCRYPTION);
     *ret = (struct model_key_pair){0};
-    if (!read_object(slice_of(plain, n), key_pair_fields, ret, memory))
+    if (json_parse(&a, plain, &tree, &unused) < 0 ||
+        fields_read(key_pair_fields, tree, ret, memory, &unused) < 0)
         return err_set(e, ERR_MALFORMED, "the sealed value is not a key pair");
     return 0;
 }

@@ -1,7 +1,7 @@
 /*
  * seal: key pairs as they are stored in etcd, encrypted with NaCl's secretbox under -sealKey.
  *
- * The sealed form is {"Encryption":"secretbox.v1","Value":{"Val":BASE64,"Nonce":BASE64}}.
+ * wire/secretbox.h describes the sealed form.
  */
 #ifndef VULCAND_MODEL_SEAL_H
 #define VULCAND_MODEL_SEAL_H
