@@ -29,11 +29,9 @@ struct waiter {
 
 static bool has_current_certificate(struct fleet *f)
 {
-    cleanup_x509 X509 *cert = NULL;
+    const struct validity v = cert_client_validity(f);
 
-    return x509_read_file(identity_file(&f->a, identity_find("client")), &cert) == 0 &&
-           x509_time_s(X509_get0_notBefore(cert)) <= fleet_now_s() &&
-           x509_time_s(X509_get0_notAfter(cert)) > fleet_now_s();
+    return v.not_before_s <= fleet_now_s() && v.not_after_s > fleet_now_s();
 }
 
 /* An agent without a certificate cannot ask. It has to let connections pass, because vault needs

@@ -27,6 +27,14 @@ struct validity cert_validity(const X509 *cert)
                              x509_time_s(X509_get0_notAfter(cert))};
 }
 
+struct validity cert_client_validity(struct fleet *f)
+{
+    cleanup_x509 X509 *cert = NULL;
+    const int r = x509_read_file(identity_file(&f->a, identity_find("client")), &cert);
+
+    return r == 0 ? cert_validity(cert) : (struct validity){0};
+}
+
 const char *cert_pem(struct fleet *f, const X509 *cert)
 {
     return text_copy(&f->a, pem_encode(&f->a, PEM_LABEL_CERTIFICATE, x509_der(&f->a, cert)));

@@ -19,6 +19,8 @@ int cert_read_public(struct fleet *f, const char *path, const char **ret_pem, st
 const char *cert_pem(struct fleet *f, const X509 *cert);
 const char *cert_fingerprint(struct fleet *f, const X509 *cert);
 struct validity cert_validity(const X509 *cert);
+/* Returns the bounds of this machine's certificate for etcd, or zeros if it cannot be read. */
+struct validity cert_client_validity(struct fleet *f);
 
 /* Turns an object of certificate requests into one of certificates, both as PEM under the names of
  * their identities. */

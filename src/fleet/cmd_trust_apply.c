@@ -76,13 +76,12 @@ static int regain_access(struct fleet *f, void *change, struct err *e)
 {
     const struct change *c = change;
     struct machine self = *(roster_find_key(&f->roster, f->self.key) ?: &f->self);
-    cleanup_x509 X509 *cert = NULL;
+    const struct validity v = cert_client_validity(f);
     struct claim claim;
     const struct applicant who = {c->policy.required ? &claim : NULL, true, fleet_now_s()};
 
-    if (x509_read_file(identity_file(&f->a, identity_find("client")), &cert) == 0 &&
-        x509_time_s(X509_get0_notAfter(cert)) > who.now_s &&
-        (x509_time_s(X509_get0_notBefore(cert)) <= who.now_s || registry_refresh(f, NULL, e) == 0))
+    if (v.not_after_s > who.now_s &&
+        (v.not_before_s <= who.now_s || registry_refresh(f, NULL, e) == 0))
         return 0;
     etcd_disconnect(f);
     if (c->options->dry_run)
