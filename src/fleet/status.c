@@ -190,6 +190,9 @@ static void judge_etcd(struct judge *j)
     set_number(j, etcd, "voters_up", up);
     set_number(j, etcd, "size", size);
     set_number(j, etcd, "quota", quota);
+    if (voters == 2 && up == 2)
+        add(j, j->notes, NULL, "etcd has two voters, and stops if either fails",
+            "Join another server.");
     if (quota && size > quota / 5 * 4 && !alarms->n)
         add(j, j->problems, NULL, "etcd uses over 80% of its quota",
             "Compact and defragment it, as in docs/guides/troubleshooting.md, \"When etcd is "

@@ -27,7 +27,7 @@ struct scene {
     const char *shown[3], *not_shown;
     const char *semaphores;
     size_t workers; /* 0 means one. */
-    bool all;
+    bool all, c_is_learner;
     const char *settings, *checks;
 };
 
@@ -84,6 +84,7 @@ static size_t check(const struct scene *s)
     settings.known = parse(&a, s->settings ?: "");
     for (size_t i = 0; i < n; i++)
         reports[i] = report_of(&a, &machines[i], i, s->changes[MIN(i, 3u)] ?: "");
+    machines[2].voter = !s->c_is_learner;
     const struct status_input in = {&settings,
                                     machines,
                                     reports,
@@ -116,6 +117,8 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{0}, HEALTH_GOOD, {"leader a, 3 of 3 voters up", "follower  12 ", "there is no backup yet"}, "PROBLEM"},
         {{0}, HEALTH_GOOD, {"2 running", "first ends in 7 days, the authority ends in 5 years", "lock   free"}},
         {{[2] = OFF}, HEALTH_DEGRADED, {"2 of 3 voters", "c: does not respond", "stead remove"}, "no backup yet"},
+        {{0}, HEALTH_GOOD, {"etcd has two voters"}, .c_is_learner = true},
+        {{0}, HEALTH_GOOD, .not_shown = "two voters"},
         {{OFF}, HEALTH_DEGRADED, {"leader unknown", "active node unknown"}},
         {{LEADERLESS("a"), OFF, OFF}, HEALTH_DOWN, {"NO QUORUM", "Start the missing", "b, c: does not"}, "stead remove"},
         {{LEADERLESS("a"), LEADERLESS("b"), LEADERLESS("c")}, HEALTH_DOWN, {"doctor' on each"}, "missing"},
