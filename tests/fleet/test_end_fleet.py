@@ -53,3 +53,14 @@ def test_the_only_server_ends_its_fleet_and_restores_it_or_joins_another():
         a.sh("mv /var/lib/stead-etcd/data{.away,} && stead repair && systemctl is-enabled stead-etcd")
         assert a.sh("cat /etc/stead/*.{yaml,hcl}") == edited
         assert a.sh("stead etcdctl get --print-value-only k") == "ours"
+
+
+def test_systemd_does_not_restart_a_removed_member():
+    with Machines() as machines:
+        a, b = machines.boot_all("a", "b")
+        b.sh(Fleet(a, "--services none").join_line["server"])
+        a.sh(f"stead etcdctl member remove $(stead etcdctl member list | grep -F //{b.address}: | cut -d, -f1)")
+        stopped = "systemctl show -P SubState stead-etcd | grep -xE 'dead|failed'"
+        b.until(stopped)
+        b.sh("systemctl start stead-etcd", status=None)
+        b.until(stopped)
