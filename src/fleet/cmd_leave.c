@@ -4,6 +4,7 @@
 #include "fleet/command.h"
 #include "fleet/host.h"
 #include "fleet/service.h"
+#include "fleet/standalone.h"
 #include "fleet/vulcand.h"
 
 #define CHECK_WAIT_S 20 /* An election passes within this time, and a new vault gets its vote. */
@@ -124,6 +125,24 @@ static void make_plan(struct plan *p, const struct options *o)
     plan_add(p, forget, NULL, "remove this machine's certificates and keys from " PKI_DIR);
 }
 
+/* Call it while etcd's settings are still the fleet's. Only with Raft does vault have data of its
+ * own. */
+static const char *describe_data(struct fleet *f)
+{
+    const char *dir = f->etcd_dir;
+    struct err e = {0};
+
+    if (f->self.role == ROLE_WORKER || (!*dir && standalone_etcd_dir(f, &dir, &e) < 0))
+        return "";
+    const bool etcd = access(text_fmt(&f->a, "%s/member", dir), F_OK) == 0;
+    const bool vault = f->roster.settings.storage == STORAGE_RAFT &&
+                       access(text_fmt(&f->a, "%s/store.db", f->vault_dir), F_OK) == 0;
+    if (!etcd && !vault)
+        return "";
+    return text_fmt(&f->a, " Its copy of the data is still in %s%s%s.", etcd ? dir : "",
+                    etcd && vault ? " and " : "", vault ? f->vault_dir : "");
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
@@ -145,12 +164,10 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         plan_show(&plan);
         return 0;
     }
+    const char *remains = describe_data(f);
     r = plan_run(&plan, e);
     if (r == 0)
-        printf("%s has left the fleet.%s\n", f->self.name,
-               f->self.role == ROLE_WORKER ? ""
-                                           : " Its copy of the data is still in "
-                                             "/var/lib/stead-etcd and /var/lib/stead-vault.");
+        printf("%s has left the fleet.%s\n", f->self.name, remains);
     if (r == 0 && o->end_fleet)
         puts("The fleet has ended. 'stead restore' brings it back from a backup; otherwise, type "
              "'stead leave --local' on its workers.");
