@@ -37,7 +37,7 @@ int access_set_up_etcd(struct fleet *f, struct err *e)
     int r = 0;
 
     for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
-        r = etcd_grant(f, right->role, right->prefix, right->write, e);
+        r = etcd_grant(f, right, e);
     return r;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "etcd-client/client_check.h"
+#include "fleet/identity.h"
 #include "fleet/registry.h"
 #include "wire/etcd_range.h"
 
@@ -278,28 +279,76 @@ int etcd_remove_user(struct fleet *f, const char *user, struct err *e)
                   ERR_USER_NOT_FOUND);
 }
 
-int etcd_grant(struct fleet *f, const char *role, const char *prefix, bool write, struct err *e)
+static struct slice prefix_end(struct fleet *f, struct slice prefix)
 {
-    Etcdserverpb__AuthRoleAddRequest add;
+    cleanup_free uint8_t *room = xmalloc(prefix.n);
+
+    return slice_str(text_copy(&f->a, etcd_prefix_end(prefix, room)));
+}
+
+static int grant_range(struct fleet *f, const char *role, struct slice key, struct slice end,
+                       bool write, struct err *e)
+{
     Etcdserverpb__AuthRoleGrantPermissionRequest grant;
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
-    cleanup_free uint8_t *room = xmalloc(strlen(prefix));
-    const struct slice key = slice_str(prefix), end = etcd_prefix_end(key, room);
 
-    etcdserverpb__auth_role_add_request__init(&add);
     etcdserverpb__auth_role_grant_permission_request__init(&grant);
     permission.permtype =
         write ? AUTHPB__PERMISSION__TYPE__READWRITE : AUTHPB__PERMISSION__TYPE__READ;
     permission.key = PB_BYTES(key);
     permission.range_end = PB_BYTES(end);
-    add.name = grant.name = pb_string(role);
+    grant.name = pb_string(role);
     grant.perm = &permission;
-    const int r = etcd_call(f, "Auth/RoleAdd", &add.base,
-                            &etcdserverpb__auth_role_add_response__descriptor, NULL, e);
-    return unless(r, ERR_ROLE_EXISTS)
-               ?: etcd_call(f, "Auth/RoleGrantPermission", &grant.base,
-                            &etcdserverpb__auth_role_grant_permission_response__descriptor, NULL,
-                            e);
+    return etcd_call(f, "Auth/RoleGrantPermission", &grant.base,
+                     &etcdserverpb__auth_role_grant_permission_response__descriptor, NULL, e);
+}
+
+int etcd_grant(struct fleet *f, const struct etcd_right *right, struct err *e)
+{
+    Etcdserverpb__AuthRoleAddRequest add;
+    Etcdserverpb__AuthRoleRevokePermissionRequest whole;
+    const struct slice key = slice_str(right->prefix), end = prefix_end(f, key);
+
+    etcdserverpb__auth_role_add_request__init(&add);
+    add.name = pb_string(right->role);
+    int r = unless(etcd_call(f, "Auth/RoleAdd", &add.base,
+                             &etcdserverpb__auth_role_add_response__descriptor, NULL, e),
+                   ERR_ROLE_EXISTS);
+    if (!right->read_only)
+        return r ?: grant_range(f, right->role, key, end, right->write, e);
+
+    /* The parts are granted before the whole is revoked, so that no client is refused meanwhile. */
+    const struct slice part = slice_str(right->read_only), part_end = prefix_end(f, part);
+    r = r ?: grant_range(f, right->role, part_end, end, right->write, e);
+    r = r ?: grant_range(f, right->role, part, part_end, false, e);
+    r = r ?: grant_range(f, right->role, key, part, right->write, e);
+    etcdserverpb__auth_role_revoke_permission_request__init(&whole);
+    whole.role = add.name;
+    whole.key = PB_BYTES(key);
+    whole.range_end = PB_BYTES(end);
+    r = r
+            ?: etcd_call(f, "Auth/RoleRevokePermission", &whole.base,
+                         &etcdserverpb__auth_role_revoke_permission_response__descriptor, NULL, e);
+    return unless(r, ERR_PERM_NOT_GRANTED);
+}
+
+int etcd_narrow(struct fleet *f, const struct etcd_right *right, struct err *e)
+{
+    Etcdserverpb__AuthRoleGetRequest q;
+    cleanup_response Etcdserverpb__AuthRoleGetResponse *role = NULL;
+    const struct slice key = slice_str(right->prefix), end = prefix_end(f, key);
+
+    etcdserverpb__auth_role_get_request__init(&q);
+    q.role = pb_string(right->role);
+    const int r = etcd_call(f, "Auth/RoleGet", &q.base,
+                            &etcdserverpb__auth_role_get_response__descriptor, (void *)&role, e);
+    for (size_t i = 0; r == 0 && i < role->n_perm; i++) {
+        const Authpb__Permission *p = role->perm[i];
+        if (p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE && slice_eq(pb_slice(p->key), key) &&
+            slice_eq(pb_slice(p->range_end), end))
+            return etcd_grant(f, right, e);
+    }
+    return unless(r, ERR_ROLE_NOT_FOUND);
 }
 
 int etcd_enable_auth(struct fleet *f, struct err *e)

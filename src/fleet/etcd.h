@@ -51,8 +51,12 @@ int etcd_set_peer_url(struct fleet *f, uint64_t id, const char *url, struct err 
 /* Adds a user without a password, whom a certificate names, and grants it the role. */
 int etcd_add_user(struct fleet *f, const char *user, const char *role, struct err *e);
 int etcd_remove_user(struct fleet *f, const char *user, struct err *e);
-/* Adds the role, and lets it read, or also write, the keys that begin with prefix. */
-int etcd_grant(struct fleet *f, const char *role, const char *prefix, bool write, struct err *e);
+struct etcd_right;
+/* Adds the role with the right. One with a read-only part replaces a permission for its whole
+ * prefix. */
+int etcd_grant(struct fleet *f, const struct etcd_right *right, struct err *e);
+/* Does the same only if the role has a permission to read and write exactly that whole prefix. */
+int etcd_narrow(struct fleet *f, const struct etcd_right *right, struct err *e);
 int etcd_enable_auth(struct fleet *f, struct err *e);
 
 #endif

@@ -41,8 +41,8 @@ const struct etcd_right etcd_rights[] = {
     {"stead-locksmith", "/coreos.com/updateengine/rebootlock/", true},
     {"stead-kubernetes", "/stead/kubernetes/", true},
     {"stead-kubernetes", "compact_rev_key", false}, /* It is watched even without compaction. */
-    /* announce writes names and servers, but not the key /skydns/config or vulcand's hosts. */
-    {"stead-worker", "/skydns/local/", true},
+    /* announce writes names and servers, but not /skydns/config, stub zones or vulcand's hosts. */
+    {"stead-worker", "/skydns/local/", true, .read_only = "/skydns/local/skydns/dns/stub/"},
     {"stead-worker", "vulcand/backends/", true},
     {"stead-worker", "/coreos.com/updateengine/rebootlock/", false},
     {"stead-worker", "/shared/", false},

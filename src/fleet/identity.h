@@ -35,6 +35,7 @@ struct identity {
 struct etcd_right {
     const char *role, *prefix;
     bool write;
+    const char *read_only; /* A longer prefix that is excluded from writing, or NULL. */
 };
 
 /* Both end with a row whose first member is NULL. */

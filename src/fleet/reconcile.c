@@ -3,7 +3,9 @@
 #include "base/log.h"
 #include "fleet/api.h"
 #include "fleet/ca.h"
+#include "fleet/etcd.h"
 #include "fleet/guard.h"
+#include "fleet/identity.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
 #include "fleet/prover.h"
@@ -209,6 +211,20 @@ static int share_seal_key(struct round *round, struct err *e)
     return vulcand_share_key(round->f, e) ?: vulcand_check_own_key(round->f, e);
 }
 
+/* Release 0.3 grants whole prefixes when it founds or restores a fleet, and at no other time. So
+ * the first upgraded server narrows them for all machines. */
+static int narrow_rights(struct round *round, struct err *e)
+{
+    int r = 0;
+
+    if (!round->confirmed || round->f->stage != STAGE_MEMBER)
+        return 0;
+    for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
+        if (right->read_only)
+            r = etcd_narrow(round->f, right, e);
+    return r;
+}
+
 int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e)
 {
     static const struct {
@@ -218,7 +234,7 @@ int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e)
         {unseal, true},       {follow_cas, true},        {refresh_roster},
         {guard, true},        {mirror_policy, true},     {renew},
         {publish_seal, true}, {complete_removals, true}, {promote, true},
-        {roll_out, true},     {share_seal_key, true},
+        {roll_out, true},     {share_seal_key, true},    {narrow_rights, true},
     };
     struct round round = {f};
     int first = 0;

@@ -78,6 +78,20 @@ def test_a_worker_has_only_its_own_rights(world):
     refusal(w, "stead vault login -method=cert -path=stead name=server.a")
 
 
+def test_a_worker_cannot_write_stub_zones_even_in_an_upgraded_fleet(world):
+    dns = "/skydns/local/skydns/dns"
+    assert "permission denied" in refusal(world.w, f"stead etcdctl put {dns}/stub/test/ns {{}}")
+    # This leaves the role as release 0.3 made it.
+    world.a.sh(f"""stead etcdctl role revoke-permission stead-worker /skydns/local/ {dns}/stub/
+        stead etcdctl role revoke-permission stead-worker {dns}/stub/ {dns}/stub0
+        stead etcdctl role revoke-permission stead-worker {dns}/stub0 /skydns/local0
+        stead etcdctl role grant-permission stead-worker readwrite /skydns/local/ /skydns/local0
+        systemctl restart stead-fleet""")
+    world.w.until(f"(stead etcdctl del {dns}/stub/test/ns 2>&1 || true) | grep 'permission denied'")
+    world.w.sh(f"stead etcdctl del {dns}/ns/none && stead etcdctl del {dns}/stub0 && stead etcdctl get --prefix /skydns/local/")
+    wait_ready(world.a)
+
+
 def test_of_machines_that_ask_different_servers_for_one_address_one_is_admitted(world):
     proof = dict(type="token", secret=world.fleet.join_line["worker"][-32:])
     servers, requests = dict(x=world.a, y=world.b, z=world.c), ""
@@ -236,7 +250,9 @@ def test_a_dead_server_is_replaced_under_its_name_and_address(world):
 
 def test_machines_leave_until_one_server_has_the_data(world):
     for machine in world.w, world.a, world.c:
-        machine.sh("stead leave")
+        said = machine.sh("stead leave")
+        assert ("still in /var/lib/stead-etcd/" in said) == (machine is not world.w)
+        assert ("/var/lib/stead-vault" in said) == (machine is not world.w and world.storage == "raft")
         # An active vault steps down first, so no lock in etcd has to expire.
         assert f"//{machine.address}:" not in world.b.sh("stead vault status -format=json", status=None)
         machine.sh("cd /usr/share/stead/settings; for f in *.*; do cmp $f /etc/stead/$f; done; test -z $(ls /etc/stead/pki)")
