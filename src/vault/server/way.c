@@ -452,6 +452,19 @@ static void settle_uses(struct request *rq, int r)
     (void)vault_internal(rq->vault, spend, &rq->token_id);
 }
 
+/* A full etcd refuses every put, so no reserve helps, and only its operator can end that. */
+static const char *advice_for(const struct request *rq, int r)
+{
+    if (r != -ENOSPC || !rq->mount || !rq->route || request_priority(rq) != WRITE_ESSENTIAL ||
+        strcmp(rq->vault->conf.storage_type ?: "", "etcd") != 0)
+        return "";
+    return ". etcd's quota or disk is full: delete unneeded keys outside vault's path or free the "
+           "disk, run "
+           "'etcdctl compaction --physical REVISION', 'etcdctl defrag --cluster' and 'etcdctl "
+           "alarm disarm', and repeat this request. To stop all access until then, run 'vault "
+           "operator seal' on the active node and stop the standbys";
+}
+
 static void answer_failure(struct request *rq, int r)
 {
     static const struct {
@@ -491,7 +504,7 @@ static void answer_failure(struct request *rq, int r)
         log_error("core", "request failed", LOG_STR("request_id", rq->id),
                   LOG_STR("operation", vault_op_name(rq->op)),
                   LOG_STR("error", r == STORE_UNCONFIRMED ? known[i].text : err_text(r)));
-    req_fail(rq, known[i].status, "%s", known[i].text);
+    req_fail(rq, known[i].status, "%s%s", known[i].text, advice_for(rq, r));
 }
 
 static void settle_status(struct request *rq, int r)
@@ -551,6 +564,9 @@ static bool handle(struct request *rq, bool active)
 
     if (r == REQ_ELSEWHERE)
         return false;
+    /* Sealing is the last resort on a full storage, even if the token's use cannot be counted. */
+    if (r == -ENOSPC && rq->seal_after)
+        r = 0;
     settle_uses(rq, r);
     if (r >= 0 && rq->then)
         r = rq->then(rq);
