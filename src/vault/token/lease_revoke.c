@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
+#include "vault/token/token_record.h"
 #include "vault/token/token_store.h"
 
 #define REVOKE_STEP 64 /* leases in one transaction of a prefix's revocation */
@@ -182,6 +183,16 @@ static int sweep_one(struct request *rq, struct sweep *s, struct slice id)
     return s->lazy ? end_of_token(rq, id) : lease_end(rq, l, s->force, &s->e);
 }
 
+/* Notes where the step that has handled these ids has ended. */
+static int advance(struct sweep *s, const struct json *ids)
+{
+    s->done = ids->n < REVOKE_STEP;
+    if (ids->n)
+        s->after =
+            slice_of(arena_dup(s->arena, ids->last->text.p, ids->last->text.n), ids->last->text.n);
+    return ids->n && !s->after.p ? -ENOMEM : 0;
+}
+
 static int sweep_step(struct request *rq, void *ctx)
 {
     struct sweep *s = ctx;
@@ -195,21 +206,65 @@ static int sweep_step(struct request *rq, void *ctx)
         if (r < 0)
             return r;
     }
-    s->done = ids->n < REVOKE_STEP;
-    if (ids->n)
-        s->after =
-            slice_of(arena_dup(s->arena, ids->last->text.p, ids->last->text.n), ids->last->text.n);
-    return ids->n && !s->after.p ? -ENOMEM : 0;
+    return advance(s, ids);
+}
+
+static int revoke_token(struct request *rq, void *token)
+{
+    return token_revoke(rq, token);
+}
+
+/* Tokens that never expire have no lease, so their records are searched, past the cache. Vault
+ * gives them a lease, except those of init and generate-root, which are therefore spared. */
+static int sweep_unleased_step(struct request *rq, void *ctx)
+{
+    struct sweep *s = ctx;
+    const struct view tokens = token_view(rq), records = view_sub(&tokens, "id/");
+    struct json *hashes;
+    int r = view_list(&tokens, SLICE_LIT("id/"), s->from, REVOKE_STEP, &hashes);
+
+    if (r < 0)
+        return r;
+    json_each (hash, hashes) {
+        struct token t = {0};
+        struct slice text;
+        r = view_get(&records, hash->text, &text) ?: token_record_decode(rq->arena, text, &t);
+        if (r < 0)
+            return r;
+        t.id_hash = hash->text;
+        if (t.expires_ns || slice_eq_str(t.path, "auth/token/root") ||
+            !slice_starts(lease_id_of_token(rq, &t), s->prefix))
+            continue;
+        if (slice_eq(t.id_hash, s->own))
+            s->found_own = true;
+        else /* A write in the transaction that lists would conflict with every login. */
+            r = vault_internal(rq->vault, revoke_token, &t);
+        if (r < 0)
+            return r;
+    }
+    return advance(s, hashes);
+}
+
+static int run_steps(struct vault *v, int (*step)(struct request *, void *), struct sweep *s)
+{
+    int r = 0;
+
+    s->after = SLICE_EMPTY;
+    s->done = false;
+    while (r == 0 && !s->done) {
+        s->from = s->after; /* a conflict runs a step again from where it began */
+        r = vault_internal(v, step, s);
+    }
+    return r;
 }
 
 static int sweep(struct request *rq, struct sweep *s)
 {
-    int r = 0;
+    const struct slice token_mount = SLICE_LIT("auth/token/"); /* Tokens of logins all expire. */
+    int r = run_steps(rq->vault, sweep_step, s);
 
-    while (r == 0 && !s->done) {
-        s->from = s->after; /* a conflict runs a step again from where it began */
-        r = vault_internal(rq->vault, sweep_step, s);
-    }
+    if (r == 0 && (slice_starts(s->prefix, token_mount) || slice_starts(token_mount, s->prefix)))
+        r = run_steps(rq->vault, sweep_unleased_step, s);
     if (r == 0 && s->found_own)
         r = token_revoke(rq, rq->token);
     return fail_revoke(rq, r, &s->e);

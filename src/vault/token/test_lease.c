@@ -189,6 +189,24 @@ static void prefixes_of_logins_end_tokens(void **state)
     assert_int_equal(keys_below(w, "sys/token/id/"), 1);
 }
 
+static void prefixes_end_tokens_that_never_expire(void **state)
+{
+    struct world *w = *state;
+    struct slice orphan =
+        call(w, w->root, OP_UPDATE, "auth/token/create-orphan", "{}").auth->client_token;
+
+    for (int i = 0; i < 150; i++) /* They take several steps. */
+        new_token(w, w->root, "{}");
+    assert_int_equal(keys_below(w, "sys/expire/"), 0);
+    call(w, w->root, OP_UPDATE, "sys/leases/revoke-prefix/auth/token/create", NULL);
+    assert_int_equal(keys_below(w, "sys/token/id/"), 2);
+    assert_int_equal(
+        call(w, orphan, OP_UPDATE, "sys/leases/revoke-prefix/auth", "{\"sync\":false}").status,
+        202);
+    assert_false(works(w, orphan));
+    assert_true(works(w, w->root));
+}
+
 static void attempts_double_their_distance_and_give_up(void **state)
 {
     struct world *w = *state;
@@ -386,6 +404,7 @@ int main(void)
         IN_WORLD(sync_false_answers_202_and_the_manager_follows),
         IN_WORLD(prefixes_end_at_a_slash),
         IN_WORLD(prefixes_of_logins_end_tokens),
+        IN_WORLD(prefixes_end_tokens_that_never_expire),
         IN_WORLD(attempts_double_their_distance_and_give_up),
         IN_WORLD(one_engine_that_is_down_is_no_ones_trouble),
         IN_WORLD(count_leases),
