@@ -146,6 +146,18 @@ def test_dev_mode_is_open_at_once(new_vault):
     assert list(server.dir.glob("storage*")) == []
 
 
+@pytest.mark.parametrize("script, files", [(None, [".vault-token"]), ('cat >"$HOME/$1-token"', ["store-token"]), ("exit 1", [])])
+def test_dev_mode_stores_its_token_as_a_login_does(new_vault, tmp_path, script, files):
+    if script:
+        helper = tmp_path / "helper"
+        helper.write_text(f"#!/bin/sh\n{script}\n")
+        helper.chmod(0o700)
+        (tmp_path / ".vault").write_text(f'token_helper = "{helper}"')
+    server = new_vault(dev=True, args=["-dev-root-token-id=my-root", "-dev-no-store-token=false"], env={"HOME": str(tmp_path)}).start()
+    assert {path.name: path.read_text() for path in tmp_path.glob("*-token")} == dict.fromkeys(files, "my-root")
+    assert ("could not store the root token" in server.log) == (not files)
+
+
 def test_pid_file(new_vault):
     server = new_vault()
     server.settings = f'pid_file = "{server.dir}/pid"'

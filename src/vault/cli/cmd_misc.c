@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "crypto/bind_now.h"
 #include "vault/cli/cli.h"
+#include "vault/cli/token_file.h"
 #include "vault/server/server_main.h"
 
 static int cmd_server(struct cli *c, int argc, char **argv)
@@ -14,7 +15,7 @@ static int cmd_server(struct cli *c, int argc, char **argv)
                  "pieces of secrets may stay on the stack: start the server with LD_BIND_NOW=1 in "
                  "its environment, or let it see /proc",
                  LOG_STR("error", strerror(-r)));
-    return vault_server_main(argc, argv);
+    return vault_server_main(argc, argv, token_file_write);
 }
 
 /* The program tells by its name which of the two commands it is. */

@@ -106,7 +106,7 @@ int token_file_read(char **ret, struct err *e)
     buf_wipe(&out);
     if (r < 0)
         return r;
-    /* Earlier releases and `vault server -dev` write the file even if there is a helper. */
+    /* Earlier releases wrote the file even if there was a helper. */
     return *ret ? 0 : read_file(ret, e);
 }
 

@@ -86,6 +86,7 @@ struct chore {
 
 struct daemon {
     struct flags flags;
+    int (*store_token)(const char *token, struct err *e);
     struct server_conf conf;
     struct io_daemon daemon;
     struct pool *pool;
@@ -564,18 +565,6 @@ static void print_settings(struct daemon *d)
     fflush(stdout);
 }
 
-static void store_token(const char *token)
-{
-    const char *home = getenv("HOME");
-
-    if (!home)
-        return;
-    cleanup_free char *path = xasprintf("%s/.vault-token", home);
-    cleanup_close int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0 || write(fd, token, strlen(token)) < 0)
-        log_warn("core", "could not write the token helper's file", LOG_STR("path", path));
-}
-
 static int start_dev(struct daemon *d, struct err *e)
 {
     struct dev_conf dc = {d->flags.dev_root_token_id, d->flags.dev_kv_v1};
@@ -584,6 +573,10 @@ static int start_dev(struct daemon *d, struct err *e)
 
     if (r < 0)
         return err_wrap(e, r, "start -dev");
+    /* Scripts use the token as soon as they see the text below. */
+    struct err why = {0};
+    if (!d->flags.dev_no_store_token && d->store_token(token, &why) < 0)
+        log_warn("core", "could not store the root token", LOG_STR("error", why.msg));
     printf("WARNING! dev mode is enabled! In this mode, Vault runs entirely in-memory\n"
            "and starts unsealed with a single unseal key. The root token is already\n"
            "authenticated to the CLI, so you can immediately begin using Vault.\n\n"
@@ -596,8 +589,6 @@ static int start_dev(struct daemon *d, struct err *e)
            d->conf.listeners[0].host, d->served[0].port, d->conf.seal.type ? "recovery" : "unseal",
            d->conf.seal.type ? "Recovery" : "Unseal", key, token);
     fflush(stdout);
-    if (!d->flags.dev_no_store_token)
-        store_token(token);
     explicit_bzero(key, strlen(key));
     return 0;
 }
@@ -746,12 +737,13 @@ static void print_help(void)
     opt_print_help(rows, stdout);
 }
 
-int vault_server_main(int argc, char **argv)
+int vault_server_main(int argc, char **argv, int (*store_token)(const char *token, struct err *e))
 {
     static struct daemon d; /* large, and there is one */
     struct opt_set opts;
     struct err e = {0};
 
+    d.store_token = store_token;
     heap_setup();
     mysql_link_clear_environment();
     log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
