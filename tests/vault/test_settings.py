@@ -134,6 +134,11 @@ def test_paths_that_need_no_token_can_be_disabled(new_vault, what, statuses):
         assert c.raw("GET", "/v1/" + spelling).status != 200
 
 
+def test_the_replication_status_can_be_disabled(new_vault):
+    c = new_vault(listener="disable_replication_status_endpoints = true").start().init_and_unseal().client
+    assert [c.read(f"sys/replication/{path}").status for path in ("status", "dr/status")] == [405, 405]
+
+
 def test_the_log_is_in_a_file_too(new_vault):
     v = new_vault()
     v.settings = f'log_file = "{v.dir}/logs/"\nlog_rotate_max_files = 3'

@@ -25,6 +25,7 @@ struct listener_conf {
     struct json_limits json;
     bool metrics_anon;
     bool no_rekey, no_generate_root; /* These paths, which need no token, are not served. */
+    bool no_replication_status;
     /* Networks of proxies whose X-Forwarded-For is believed, an array; NULL: nobody's. */
     const struct json *proxies;
     /* Who may say in the PROXY protocol for whom it connects: everybody, or these networks (an

@@ -63,6 +63,20 @@ static uint64_t timeout_ns(const struct json *v, int64_t seconds)
     return ns;
 }
 
+static int refuse_guard(struct server_conf *c, const char *file, const struct conf_key *k,
+                        const struct json *v, struct err *e)
+{
+    struct field_value got = {0};
+    const char *why;
+    const bool is_bool =
+        field_convert(&c->arena, F_BOOL, (struct json *)(uintptr_t)v, &got, &why) == 0;
+
+    if (is_bool && (got.num != 0) == (k->value == V_ONLY_TRUE))
+        return 0;
+    return err_say(e, ERR_CONFIG, "%s: line %u: %s would not be enforced: remove it, and %s", file,
+                   v->line, k->name, k->advice);
+}
+
 static int take_value(struct server_conf *c, const char *file, const struct conf_key *k,
                       const struct json *v, void *target, struct err *e)
 {
@@ -81,6 +95,8 @@ static int take_value(struct server_conf *c, const char *file, const struct conf
         conf_warn(c, file, v, "has no effect here");
         return 0;
     }
+    if (k->value == V_ONLY_FALSE || k->value == V_ONLY_TRUE)
+        return refuse_guard(c, file, k, v, e);
     if (field_convert(&c->arena, as[k->value], (struct json *)(uintptr_t)v, &got, &why) < 0)
         return conf_bad(e, file, v, why + strlen("expected "));
     if (k->value == V_STR)
@@ -254,6 +270,31 @@ static const struct conf_key top_keys[] = {
     {"disable_performance_standby", V_BOOL, C(no_standby_reads)},
     {"disable_standby_reads", V_BOOL, C(no_standby_reads)},
     {"user_lockout", V_SKIP, 0},
+    {"allow_audit_log_prefixing", V_ONLY_TRUE, 0, "restrict sys/audit by policy"},
+    {"unsafe_allow_api_audit_creation", V_ONLY_TRUE, 0, "restrict sys/audit by policy"},
+    {"deny_slash_in_templated_path", V_ONLY_FALSE, 0, "use only IDs in policy templates"},
+    {"deny_slash_in_templated_paths", V_ONLY_FALSE, 0, "use only IDs in policy templates"},
+    {"entropy", V_ONLY_FALSE, 0, "feed the kernel's random number generator instead"},
+    {"hsm", V_ONLY_FALSE, 0, "use a seal block"},
+    {"kms", V_ONLY_FALSE, 0, "use a seal block"},
+    {"administrative_namespace_path", V_WARN, 0},
+    {"cloud", V_WARN, 0},
+    {"cluster_cipher_suites", V_WARN, 0},
+    {"detect_deadlocks", V_WARN, 0},
+    {"disable_indexing", V_WARN, 0},
+    {"disable_printable_check", V_WARN, 0},
+    {"disable_sentinel_trace", V_WARN, 0},
+    {"enable_post_unseal_trace", V_WARN, 0},
+    {"enable_unauthenticated_access", V_WARN, 0},
+    {"experiments", V_WARN, 0},
+    {"imprecise_lease_role_tracking", V_WARN, 0},
+    {"license_path", V_WARN, 0},
+    {"log_requests_level", V_WARN, 0},
+    {"observations", V_WARN, 0},
+    {"plugin_file_permissions", V_WARN, 0},
+    {"plugin_file_uid", V_WARN, 0},
+    {"post_unseal_trace_directory", V_WARN, 0},
+    {"remove_irrevocable_lease_after", V_WARN, 0},
     {NULL, V_SKIP, 0},
 };
 

@@ -89,6 +89,7 @@ int listener_check_path(const struct listener_conf *l, struct request *rq)
 
     for (size_t i = 0; l->no_rekey && i < ARRAY_LEN(rekey); i++)
         disabled |= slice_starts(rq->path, slice_str(rekey[i]));
+    disabled |= l->no_replication_status && slice_starts(rq->path, SLICE_LIT("sys/replication/"));
     return disabled ? req_fail(rq, 405, "this path is disabled on this listener") : 0;
 }
 

@@ -285,6 +285,25 @@ static void a_guard_is_taken_or_refused(void **state)
     assert_int_equal(parse("audit \"file\" \"log\" { options { file_path = \"x\" } }"), ERR_CONFIG);
 }
 
+static void a_missing_guard_is_refused_unless_it_is_off(void **state)
+{
+    static const char *const cases[][2] = {
+        {"deny_slash_in_templated_paths = true", "deny_slash_in_templated_paths = \"false\""},
+        {"allow_audit_log_prefixing = false", "allow_audit_log_prefixing = true"},
+        {"hsm \"pkcs11\" {}", "license_path = \"x\""},
+        {LISTENER("max_json_token = 500"), LISTENER("max_json_token = 0")},
+        {LISTENER("x_forwarded_for_client_cert_header = \"X-Cert\""),
+         LISTENER("x_forwarded_for_client_cert_header = \"\"")},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_int_equal(parse(cases[i][0]), ERR_CONFIG);
+        assert_non_null(strstr(err.msg, "would not be enforced"));
+        assert_int_equal(parse(cases[i][1]), 0);
+        assert_null(strstr(warning(0), "unknown key"));
+    }
+}
+
 static void what_must_be_there_is_asked_for(void **state)
 {
     static const struct {
@@ -413,6 +432,7 @@ int main(void)
         cmocka_unit_test(what_connections_begin_with_is_taken),
         cmocka_unit_test(what_has_no_effect_is_warned_of),
         cmocka_unit_test(a_guard_is_taken_or_refused),
+        cmocka_unit_test(a_missing_guard_is_refused_unless_it_is_off),
         cmocka_unit_test(what_must_be_there_is_asked_for),
         cmocka_unit_test(what_is_said_of_one_method_goes_before_all),
         cmocka_unit_test(a_log_file_without_name_or_age_is_as_if_unsaid),
