@@ -1,6 +1,7 @@
 /* Loaded into a program (LD_PRELOAD), so that a test need not wait. Its monotonic clocks are ahead
  * by the seconds that the file $CLOCK_FILE holds as a native 64-bit number, and its time of day by
- * those in $WALL_CLOCK_FILE. */
+ * those in $WALL_CLOCK_FILE. With $STOPPED_CLOCK_FILE, the time of day stands still at that
+ * file's seconds since 1970. */
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -9,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static const volatile int64_t *ahead_s, *wall_ahead_s;
+static const volatile int64_t *ahead_s, *wall_ahead_s, *stopped_at_s;
 
 static const volatile int64_t *map_file(const char *variable)
 {
@@ -27,6 +28,7 @@ __attribute__((constructor)) static void map_files(void)
 {
     ahead_s = map_file("CLOCK_FILE");
     wall_ahead_s = map_file("WALL_CLOCK_FILE");
+    stopped_at_s = map_file("STOPPED_CLOCK_FILE");
 }
 
 int clock_gettime(clockid_t id, struct timespec *now)
@@ -37,6 +39,8 @@ int clock_gettime(clockid_t id, struct timespec *now)
         now->tv_sec += *ahead_s;
     if (r == 0 && wall_ahead_s && (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE))
         now->tv_sec += *wall_ahead_s;
+    if (r == 0 && stopped_at_s && (id == CLOCK_REALTIME || id == CLOCK_REALTIME_COARSE))
+        *now = (struct timespec){.tv_sec = *stopped_at_s};
     return r;
 }
 

@@ -3,9 +3,11 @@ import concurrent.futures
 import contextlib
 import http.client
 import itertools
+import os
 import resource
 import shutil
 import signal
+import struct
 import subprocess
 import threading
 import time
@@ -13,6 +15,7 @@ import time
 import pytest
 
 from harness.postgres import Postgres, binaries
+from harness.ring import program
 from harness.server import Server
 from harness.vault_nodes import Relay, active, end_lease_of_lock
 from harness.wait import until
@@ -183,21 +186,31 @@ def test_a_node_that_was_stopped_past_its_lease_revokes_nothing(etcd, join):
 
 @pytest.mark.slow
 @pytest.mark.skipif(binaries() is None, reason="PostgreSQL is not installed")
-def test_a_lease_does_not_end_while_its_renewal_is_being_stored(etcd, join):
+def test_a_lease_does_not_end_while_its_renewal_is_being_stored(etcd, join, tmp_path):
+    """The node's time of day moves only when the test moves it."""
+    clock, now = tmp_path / "clock", int(time.time())
+    clock.write_bytes(struct.pack("q", now))
+    env = dict(LD_PRELOAD=program("rkt-clock.so"), STOPPED_CLOCK_FILE=str(clock),
+               ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
     with Postgres() as pg, concurrent.futures.ThreadPoolExecutor() as pool, Relay(etcd.port) as relay:
-        node = join(relay.url)
+        node = join(relay.url, env=env)
         node.mount("db", "database")
         c = node.client
         c.must(c.write("db/config/c", plugin_name="postgresql-database-plugin", allowed_roles="*",
                        connection_url=f"host={pg.socket} user=owner dbname=postgres"))
         c.must(c.write("db/roles/r", db_name="c", default_ttl="2s", max_ttl="2h", creation_statements='CREATE ROLE "{{name}}"'))
-        creds = c.read("db/creds/r").json
-        relay.requests.clear()
+        # Leases that end at the same time are revoked in the order of their ids.
+        creds, *later = sorted((c.read("db/creds/r").json for _ in range(3)), key=lambda lease: lease["lease_id"])
+        before = last_batch(etcd)
+        relay.responses.clear()
         renewal = pool.submit(call, node, "POST", "sys/leases/renew", {"lease_id": creds["lease_id"], "increment": "1h"})
-        time.sleep(3)
+        until(lambda: last_batch(etcd) != before)
+        with clock.open("r+b") as file:  # It is mapped, and must not shrink.
+            file.write(struct.pack("q", now + 3))
+        # One is enough, because a renewal also holds up the rare lease whose id has the same hash.
+        until(lambda: not all(pg.has(lease["data"]["username"]) for lease in later), pause=0.1)
+        assert not renewal.done()
         relay.mend()
-        if renewal.result().status == 400:
-            pytest.skip("the machine stood still until the lease had ended")
         assert renewal.result().status == 200 and pg.has(creds["data"]["username"])
 
 
