@@ -227,8 +227,9 @@ int restore_vault_login(struct fleet *f, const void *ctx, struct err *e)
     int r = root_token_revoke(f, e) ?: cert_read_public(f, MACHINE_FILE, &cert, e);
 
     r = r ?: root_token_make(f, from->shares, e);
-    /* This is the first request that vault has to audit. */
-    if (r == ERR_UNAVAILABLE)
+    /* This is the first request that vault has to audit, and it gives no reason if that fails.
+     * Other errors are normal while it waits for the lock of the backup's active node to expire. */
+    if (r == ERR_UNAVAILABLE && strstr(e->msg, "internal error"))
         return err_say(e, r,
                        "%s; 'journalctl -u stead-vault' says why, such as an audit log whose "
                        "directory is missing here",

@@ -170,7 +170,8 @@ def test_a_lost_fleet_is_restored_and_its_worker_comes_back():
         assert "valid when the backup was made" in refusal(a, "stead restore /root/b", stdin=wrong)
         assert re.search("another backup|clock is behind", refusal(a, "stead restore /root/other"))
         assert "'stead restore' has not finished" in refusal(a, "stead init")
-        assert "stead1-server-" in a.sh("stead restore /root/b", stdin="\n".join(fleet.keys[2:]))
+        assert "stead1-server-" in a.sh("stead restore /root/b 2>/root/progress || ! cat /root/progress", stdin="\n".join(fleet.keys[2:]))
+        assert "audit log" not in a.sh("cat /root/progress")
 
         assert a.sh("test ! -e /var/lib/stead-fleet/ca-key.pem; cat /etc/stead/pki/ca.pem") == ca
         assert fleet.vault(a, "list auth/token/accessors") == tokens
