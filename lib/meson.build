@@ -1,4 +1,5 @@
 # What programs share. Each module may use only those above it (scripts/lint-arrows).
+embed = find_program('../scripts/embed')
 subdir('base')
 subdir('cli')
 subdir('net')

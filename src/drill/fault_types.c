@@ -3,7 +3,6 @@
 #include <ctype.h>
 
 #include "base/clock.h"
-#include "drill/fault_scripts.h"
 
 /* It is larger than any disk, and leaves the shell's arithmetic some room. */
 #define FILL_BYTES_MAX (INT64_C(1) << 60)
@@ -91,18 +90,18 @@ static int disk_arguments(struct arena *a, UNUSED const struct experiment *x,
                             .members = {COMMON, {"of", IS_TEXT, true}}
 
 static const struct fault_type types[] = {
-    {"stop",        .check = SERVICE_CHECK_STOP,    .cause = SERVICE_STOP,   .undo = SERVICE_START_WITH_TRIGGERS, OF("service")},
-    {"kill",        .check = SERVICE_CHECK_KILL,    .cause = SERVICE_KILL,   .undo = SERVICE_START, OF("service")},
-    {"kill",        .check = POD_CHECK_KILL,        .cause = POD_KILL,       .undo = SERVICE_START, OF("pod")},
-    {"freeze",      .check = SERVICE_CHECK_FREEZE,  .cause = SERVICE_FREEZE, .undo = SERVICE_THAW,  OF("service")},
-    {"freeze",      .check = POD_CHECK_FREEZE,      .cause = POD_FREEZE,     .undo = POD_THAW,      OF("pod")},
-    {"stop-leader", .check = SERVICE_CHECK_STOP,    .cause = SERVICE_STOP,   .undo = SERVICE_START_WITH_TRIGGERS, LEADER("etcd", ETCD_IS_LEADER)},
-    {"stop-leader", .check = SERVICE_CHECK_STOP,    .cause = SERVICE_STOP,   .undo = SERVICE_START_WITH_TRIGGERS, LEADER("vault", VAULT_IS_LEADER)},
-    {"seal-vault",  .check = VAULT_CHECK_SEAL,      .cause = VAULT_SEAL,     .undo = VAULT_UNSEAL,
-     .find_leader = VAULT_IS_LEADER, .arguments = server_argument, .members = {COMMON, {"token", IS_TEXT, true}}},
-    {"cut-link",    .check = LINK_CHECK,            .cause = LINK_CUT,       .undo = LINK_RESTORE,
+    {"stop",        .check = "service_check_stop",    .cause = "service_stop",   .undo = "service_start_with_triggers", OF("service")},
+    {"kill",        .check = "service_check_kill",    .cause = "service_kill",   .undo = "service_start", OF("service")},
+    {"kill",        .check = "pod_check_kill",        .cause = "pod_kill",       .undo = "service_start", OF("pod")},
+    {"freeze",      .check = "service_check_freeze",  .cause = "service_freeze", .undo = "service_thaw",  OF("service")},
+    {"freeze",      .check = "pod_check_freeze",      .cause = "pod_freeze",     .undo = "pod_thaw",      OF("pod")},
+    {"stop-leader", .check = "service_check_stop",    .cause = "service_stop",   .undo = "service_start_with_triggers", LEADER("etcd", "etcd_is_leader")},
+    {"stop-leader", .check = "service_check_stop",    .cause = "service_stop",   .undo = "service_start_with_triggers", LEADER("vault", "vault_is_leader")},
+    {"seal-vault",  .check = "vault_check_seal",      .cause = "vault_seal",     .undo = "vault_unseal",
+     .find_leader = "vault_is_leader", .arguments = server_argument, .members = {COMMON, {"token", IS_TEXT, true}}},
+    {"cut-link",    .check = "link_check",            .cause = "link_cut",       .undo = "link_restore",
      .arguments = link_arguments, .members = {ON_MACHINE, {"peers", IS_LIST | IS_TEXT, false}}},
-    {"fill-disk",   .check = DISK_CHECK,            .cause = DISK_FILL,      .undo = DISK_FREE,
+    {"fill-disk",   .check = "disk_check",            .cause = "disk_fill",      .undo = "disk_free",
      .arguments = disk_arguments, .members = {ON_MACHINE, {"path", IS_TEXT, true}, {"size", IS_NUMBER | IS_TEXT, false}}},
 };
 /* clang-format on */

@@ -1,10 +1,10 @@
 /*
- * fault_types: the faults that a drill can cause, each as three shell scripts for the target. Pure.
+ * fault_types: the faults that a drill can cause, each as three functions of faults.sh. Pure.
  *
  * The check changes nothing. It refuses a fault that could not be undone, or prints one word on
- * each line. Those words are the arguments of the other two scripts, so that they act on exactly
+ * each line. Those words are the arguments of the other two, so that they act on exactly
  * what was checked. The undo is idempotent, and also works if the fault was caused only in part.
- * Values reach a script only as arguments, and $0 is the name of this one fault.
+ * Values reach them only as arguments, and $0 is the name of this one fault.
  */
 #ifndef DRILL_FAULT_TYPES_H
 #define DRILL_FAULT_TYPES_H
@@ -19,7 +19,7 @@ struct fault_type {
     const char *name;
     const char *key; /* The member that selects this row among those of its name, or NULL. */
     const char *of;  /* The value that this member must have, or NULL. */
-    /* If set, the machine is the one on which this script prints "leader". */
+    /* If set, the machine is the one on which this function prints "leader". */
     const char *find_leader;
     const char *check, *cause, *undo;
     /* Appends the arguments of the check. Returns 0, or ERR_CONFIG with the line. */

@@ -8,6 +8,7 @@ dep_drill_core = declare_dependency(link_with: lib_drill_core, dependencies: dri
 
 drill_sources = files('activity.c', 'cmd_run.c', 'cmd_status.c', 'conf.c', 'drill.c', 'journal.c', 'load.c', 'lock.c', 'main.c',
   'provider_fault.c', 'provider_http.c', 'provider_manual.c', 'provider_process.c', 'remote.c', 'run.c')
+drill_sources += custom_target(input: 'faults.sh', output: 'drill_faults_sh.c', capture: true, command: [embed, 'drill_faults_sh', '@INPUT@'])
 dep_drill = [dep_drill_core, dep_etcd_client, dep_http_client, dep_vault_client, dependency('threads')]
 subdir('drills')
 

@@ -10,7 +10,7 @@
 #include "base/duration.h"
 #include "drill/drill.h"
 #include "drill/drill_limits.h"
-#include "drill/fault_scripts.h"
+#include "drill/fault_types.h"
 #include "drill/redact.h"
 #include "drill/remote.h"
 
@@ -24,7 +24,7 @@ struct fault {
     uint64_t end_ns;    /* The time of day at which the undo returned. */
     int undo_result;
     struct err undo_error;
-    char *units;     /* What UNITS_BEFORE has printed, or NULL without systemd. It is owned. */
+    char *units;     /* What units_before has printed, or NULL without systemd. It is owned. */
     bool units_down; /* After the undo, some of them are down or could not be compared. */
 };
 
@@ -101,7 +101,7 @@ static int check_vault_returns(struct runner *runner, struct arena *a, const str
     json_each (m, json_get(roster, "machines"))
         if (slice_eq_str(json_get_str(m, "role"), "server"))
             json_add(servers, json_str(a, json_get_str(m, "address")));
-    r = remote_run(runner, a, VAULT_COUNT_UNSEALED, servers, &lines, e);
+    r = remote_run(runner, a, "vault_count_unsealed", servers, &lines, e);
     if (r < 0 || (lines->first && slice_eq_str(lines->first->text, "auto")))
         return r;
     if (json_get_bool(settings, "manual_unseal", true))
@@ -176,7 +176,7 @@ static int cause_fault(struct drill *d, struct arena *a, const struct activity *
 
     r = r ?: remote_open(d->conf, m, &runner, e);
     r = r ?: check_fault(d, runner, a, act, &words, e);
-    r = r ?: remote_run(runner, a, UNITS_BEFORE, NULL, &units, e);
+    r = r ?: remote_run(runner, a, "units_before", NULL, &units, e);
     if (r < 0)
         return r;
     if (drill_is_interrupted(d) || d->status != DRILL_COMPLETED)
@@ -235,7 +235,7 @@ static int compare_units(struct drill *d, struct arena *a, const struct fault *f
 
     json_add(arguments, json_cstr(a, f->units));
     r = remote_open_with_retries(d->conf, &f->machine, &runner, e)
-            ?: remote_run(runner, a, UNITS_AFTER, arguments, &lines, e);
+            ?: remote_run(runner, a, "units_after", arguments, &lines, e);
     if (r < 0)
         return err_wrap(e, r, "its units could not be listed");
     if (!lines || lines->n != 2)

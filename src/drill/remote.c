@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "drill/drill_limits.h"
-#include "drill/fault_scripts.h"
 
 #define CONNECT_TIMEOUT_NS (20 * NS_PER_S)
 #define RETRY_NS           (16 * NS_PER_S) /* An undo tries up to five logins in this time. */
@@ -14,6 +13,8 @@
 #define CALL_TIMEOUT_NS (280 * NS_PER_S)
 #define REASON_MAX      600                /* With its context, a reason fits into a struct err. */
 #define LINES_MAX       (MACHINES_MAX + 8) /* No check prints more than the peers of a link. */
+
+extern const char drill_faults_sh[];
 
 int remote_open(const struct conf *conf, const struct machine *m, struct runner **ret,
                 struct err *e)
@@ -47,7 +48,7 @@ struct json *remote_script(struct arena *a, const char *script, const char *id,
 
     json_add(argv, json_cstr(a, "/bin/sh"));
     json_add(argv, json_cstr(a, "-euc"));
-    json_add(argv, json_fmt(a, "%s%s", SCRIPT_PRELUDE, script));
+    json_add(argv, json_fmt(a, "%s%s \"$@\"", drill_faults_sh, script));
     json_add(argv, json_cstr(a, id));
     json_each (word, arguments)
         json_add(argv, json_clone(a, word));

@@ -25,7 +25,8 @@ static inline void cleanup_runner_p(struct runner **r)
 
 /* A request that has only its "op". */
 struct json *remote_request(struct arena *a, const char *op);
-/* The command line that runs a script of fault_scripts.h. arguments is an array, or NULL. */
+/* The command line that calls the function `script` of faults.sh. arguments is an array, or NULL.
+ */
 struct json *remote_script(struct arena *a, const char *script, const char *id,
                            const struct json *arguments);
 
