@@ -24,30 +24,7 @@ static const struct {
 #define NATIVE 0
 #endif
 
-/* This follows the choice of the file name $f and the size $n. */
-static const char script_end[] =
-    "u=$(id -u); w=$PWD; "
-    "if [ \"$u\" = 0 ]; then set -- /var/cache /run; "
-    "else set -- \"${XDG_CACHE_HOME:-$HOME/.cache}\"; fi; "
-    "for b in \"$@\" /var/tmp /tmp /dev/shm; do "
-    "d=$b/stead-runner-$u; "
-    "[ -d \"$d\" ] || (umask 077; mkdir -p \"$d\") 2>/dev/null; "
-    "[ -h \"$d\" ] && continue; "
-    /* The directory is checked and used as ".", so that it cannot be replaced in between. */
-    "cd \"$d\" 2>/dev/null && [ -O . ] || continue; "
-    "case $(ls -ldn .) in drwx--[-S]---*) ;; *) continue;; esac; "
-    "if [ -f $f ] && [ $(wc -c <$f) -eq $n ]; then ./$f --version >/dev/null 2>&1 || continue; "
-    "else t=$(mktemp stead-runner-XXXXXX 2>/dev/null) || continue; "
-    /* A trial shows whether the file system has room, and lets programs run. */
-    "{ head -c $n /dev/zero >$t && echo : >$t && chmod 700 $t && ./$t; } 2>/dev/null || "
-    "{ rm -f $t; continue; }; "
-    "echo \"$m need $a\"; "
-    "head -c $n >$t && [ $(wc -c <$t) -eq $n ] && mv -f $t $f || "
-    "{ rm -f $t; echo \"the runner could not be stored in $d\" >&2; exit 1; }; "
-    "find . -name \"stead-runner-*\" -type f -atime +30 -delete 2>/dev/null; fi; "
-    "echo \"$m ready\"; exec ./$f --dir \"$w\"; done; "
-    "echo \"no directory for the runner is private, writable and executable: "
-    "tried $* /var/tmp /tmp /dev/shm\" >&2; exit 1";
+extern const char runner_bootstrap_sh[];
 
 /* In a build tree the runner lies beside the program. The packages have a directory for each
  * architecture. The caller frees the path, which is NULL if there is no such runner. */
@@ -115,7 +92,9 @@ int bootstrap_init(struct bootstrap *b, struct err *e)
     }
     if (r < 0)
         return r;
-    r = buf_printf(&b->script, "*) echo \"$m need $a\"; exit 1;; esac; %s", script_end);
+    r = buf_append_str(&b->script, "*) echo \"$m need $a\"; exit 1;; esac; ");
+    for (const char *c = runner_bootstrap_sh; r == 0 && *c; c++)
+        r = buf_append_byte(&b->script, *c == '\n' ? ' ' : (uint8_t)*c);
     const char *script = buf_cstr(&b->script);
     assert(r == 0 && script && !strpbrk(script, "\n\\'!"));
     return 0;
