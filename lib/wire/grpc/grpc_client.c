@@ -11,7 +11,6 @@
 struct grpc_client {
     struct http2 *h2;
     struct list calls;
-    size_t open;
     char *authority, *user_agent;
     bool tls;
     size_t response_max;
@@ -42,7 +41,6 @@ struct grpc_client_call {
 static void call_release(struct grpc_client_call *call)
 {
     list_del(&call->node);
-    call->c->open--;
     grpc_reader_deinit(&call->reader);
     free(call);
 }
@@ -404,16 +402,6 @@ void grpc_client_tick(struct grpc_client *c, uint64_t now_ns)
     http2_tick(c->h2, now_ns);
 }
 
-void *grpc_client_user(const struct grpc_client *c)
-{
-    return c->user;
-}
-
-size_t grpc_client_open_calls(const struct grpc_client *c)
-{
-    return c->open;
-}
-
 /*
  * Calls.
  */
@@ -456,7 +444,6 @@ struct grpc_client_call *grpc_client_open(struct grpc_client *c, const char *pat
     grpc_reader_init(&call->reader, c->response_max);
     http2_stream_set_user(s, call);
     list_add_tail(&c->calls, &call->node);
-    c->open++;
     return call;
 }
 
@@ -542,11 +529,6 @@ void *grpc_client_call_user(const struct grpc_client_call *call)
 void grpc_client_call_set_user(struct grpc_client_call *call, void *user)
 {
     call->user = user;
-}
-
-struct grpc_client *grpc_client_call_conn(const struct grpc_client_call *call)
-{
-    return call->c;
 }
 
 bool grpc_client_refused(const struct grpc_client_call *call)

@@ -59,8 +59,6 @@ bool grpc_client_usable(const struct grpc_client *c); /* takes new calls */
 /* Deadlines and keepalive. */
 uint64_t grpc_client_wake_ns(const struct grpc_client *c);
 void grpc_client_tick(struct grpc_client *c, uint64_t now_ns);
-void *grpc_client_user(const struct grpc_client *c);
-size_t grpc_client_open_calls(const struct grpc_client *c);
 
 /* Opens a call. path: "/etcdserverpb.KV/Range". timeout_ns: sent as grpc-timeout and enforced here
  * (status 4 "context deadline exceeded"); 0: none. metadata: extra headers, names in lower case;
@@ -84,7 +82,6 @@ struct grpc_client_call *grpc_client_unary(struct grpc_client *c, const char *pa
 
 void *grpc_client_call_user(const struct grpc_client_call *c);
 void grpc_client_call_set_user(struct grpc_client_call *c, void *user);
-struct grpc_client *grpc_client_call_conn(const struct grpc_client_call *c);
 /* Within on_status: the server has said that it did nothing of the call, which may thus be made
  * again (RFC 9113, 8.7). */
 bool grpc_client_refused(const struct grpc_client_call *c);

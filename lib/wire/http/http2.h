@@ -166,7 +166,6 @@ void http2_reset(struct http2_stream *s, enum http2_error error); /* drops what 
 void http2_stream_set_paced(struct http2_stream *s);
 size_t http2_stream_queued(const struct http2_stream *s);
 int32_t http2_stream_id(const struct http2_stream *s);
-bool http2_stream_ended(const struct http2_stream *s); /* the peer sends no more */
 struct http2 *http2_stream_conn(const struct http2_stream *s);
 void http2_stream_set_user(struct http2_stream *s, void *user);
 void *http2_stream_user(const struct http2_stream *s);

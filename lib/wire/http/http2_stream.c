@@ -263,11 +263,6 @@ int32_t http2_stream_id(const struct http2_stream *s)
     return s->id;
 }
 
-bool http2_stream_ended(const struct http2_stream *s)
-{
-    return s->remote_ended;
-}
-
 struct http2 *http2_stream_conn(const struct http2_stream *s)
 {
     return s->h;

@@ -20,23 +20,13 @@ static int expected(struct encoder *c, const ProtobufCFieldDescriptor *f, const 
 
 /* --- the encoding --- */
 
-static size_t varint_to(uint8_t p[PB_VARINT_MAX], uint64_t v)
-{
-    size_t n = 0;
-
-    for (; v >= 0x80; v >>= 7)
-        p[n++] = (uint8_t)(v | 0x80);
-    p[n++] = (uint8_t)v;
-    return n;
-}
-
 /* A field's tag, and its number or length. */
 static int put_head(struct buf *out, const ProtobufCFieldDescriptor *f, unsigned wire, uint64_t v)
 {
     uint8_t head[2 * PB_VARINT_MAX];
-    size_t n = varint_to(head, (uint64_t)f->id << 3 | wire);
+    const uint8_t *end = pb_write_varint(pb_write_varint(head, (uint64_t)f->id << 3 | wire), v);
 
-    return buf_append(out, head, n + varint_to(head + n, v));
+    return buf_append(out, head, (size_t)(end - head));
 }
 
 static int put_bytes(struct buf *out, const ProtobufCFieldDescriptor *f, struct slice s)
@@ -50,7 +40,7 @@ static int put_bytes(struct buf *out, const ProtobufCFieldDescriptor *f, struct 
 static int mend_length(struct buf *out, size_t start)
 {
     uint8_t length[PB_VARINT_MAX];
-    size_t body = out->n - start, n = varint_to(length, body);
+    size_t body = out->n - start, n = (size_t)(pb_write_varint(length, body) - length);
     int r = buf_reserve(out, n - 1);
 
     if (r < 0)

@@ -45,7 +45,7 @@ static int encode_chunk(const struct wire_header *header, const struct mvcc_rang
     if (size > LIMIT_RESPONSE_BYTES || buf_reserve(out, size) < 0)
         return ERR_LIMIT;
     out->p[0] = CHUNK_TAG;
-    wire_range_put(wire_put_varint(out->p + 1, inner), header, res);
+    wire_range_put(pb_write_varint(out->p + 1, inner), header, res);
     out->n = size;
     return 0;
 }

@@ -42,7 +42,6 @@ int64_t fake_client_put(struct server *s, const char *key, const char *value, in
 int64_t fake_client_delete(struct server *s, const char *key);
 /* The lease ends: its keys go in one revision, published. */
 void fake_lease_end(struct server *s, int64_t id);
-void fake_set_read_check(struct server *s, int code);
 void fake_set_refuse(struct server *s, int code); /* server_propose_as's answer; 0: accept */
 void fake_set_now(struct server *s, uint64_t now_ns);
 /* Another member was elected, which this one learns by its next read. */
@@ -64,7 +63,6 @@ void fake_set_queued(struct grpc_call *c, size_t bytes);
 /* Messages count but are not kept: for measurements. */
 void fake_call_discard(struct grpc_call *c);
 size_t fake_sent(const struct grpc_call *c);
-struct slice fake_sent_bytes(const struct grpc_call *c, size_t i);
 /* The next unread message, decoded; NULL if there is none. Lives until the call is freed. */
 const ProtobufCMessage *fake_next(struct grpc_call *c, const ProtobufCMessageDescriptor *d);
 bool fake_finished(const struct grpc_call *c);

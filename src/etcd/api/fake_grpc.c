@@ -114,11 +114,6 @@ size_t fake_sent(const struct grpc_call *c)
     return c->nsent;
 }
 
-struct slice fake_sent_bytes(const struct grpc_call *c, size_t i)
-{
-    return c->sent[i];
-}
-
 const ProtobufCMessage *fake_next(struct grpc_call *c, const ProtobufCMessageDescriptor *d)
 {
     return c->next < c->nsent ? decode(c, d, c->sent[c->next++]) : NULL;

@@ -10,7 +10,7 @@ struct server {
     struct lease_set *leases;
     struct rng rng;
     struct list pending;
-    int read_check, refuse;
+    int refuse;
     bool deposed, follows;
     ask_leader_done *asked;
     void *asked_ctx;
@@ -65,11 +65,6 @@ void fake_server_free(struct server *s)
     mvcc_free(s->mvcc);
     lease_set_free(s->leases);
     free(s);
-}
-
-void fake_set_read_check(struct server *s, int code)
-{
-    s->read_check = code;
 }
 
 void fake_set_refuse(struct server *s, int code)
@@ -342,7 +337,7 @@ void server_header(const struct server *s, Etcdserverpb__ResponseHeader *h)
 
 int server_read_check(const struct server *s, bool serializable)
 {
-    return serializable ? 0 : s->read_check;
+    return 0;
 }
 
 struct mvcc *server_mvcc(struct server *s)
@@ -388,7 +383,7 @@ bool server_leads(const struct server *s)
 int server_read(struct server *s, struct read_wait *w)
 {
     s->follows = s->deposed;
-    return s->read_check;
+    return 0;
 }
 
 int server_renewal_begin(struct server *s, int64_t id, struct read_wait *w)

@@ -1,6 +1,7 @@
 #include "etcd/bbolt/log.h"
 
 #include "base/crc32c.h"
+#include "wire/pb/pb_wire.h"
 
 #define SECTOR 512u
 
@@ -16,15 +17,11 @@ struct flat {
 
 static bool take_varint(struct slice *in, uint64_t *ret)
 {
-    *ret = 0;
-    for (unsigned shift = 0; shift < 64 && in->n; shift += 7) {
-        uint8_t c = in->p[0];
-        *in = slice_skip(*in, 1);
-        *ret |= (uint64_t)(c & 0x7f) << shift;
-        if (c < 0x80)
-            return true;
-    }
-    return false;
+    const uint8_t *next = pb_read_varint(in->p, in->p + in->n, PB_VARINT_MAX, ret);
+
+    if (next)
+        *in = slice_skip(*in, (size_t)(next - in->p));
+    return next != NULL;
 }
 
 static bool read_flat(struct slice in, struct flat *ret)

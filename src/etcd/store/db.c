@@ -368,11 +368,6 @@ int db_get_in(struct db *db, MDB_txn *txn, enum db_table t, struct slice key, st
     return 0;
 }
 
-int db_get(struct db *db, enum db_table t, struct slice key, struct slice *ret)
-{
-    return db_get_in(db, db_txn(db), t, key, ret);
-}
-
 /* One thread writes at a time. */
 static void note_change(struct db *db, uint64_t bytes)
 {

@@ -81,9 +81,8 @@ const char *db_table_name(enum db_table t);
 /* Makes a table from DB_TABLES on in the current transaction: 1, or 0 if the store has it. Views of
  * an earlier commit get -EINVAL for it. */
 int db_make_table(struct db *db, enum db_table t);
-/* 0, ERR_KEY_NOT_FOUND, or failure. *ret lies in the database: valid until the next change. */
-int db_get(struct db *db, enum db_table t, struct slice key, struct slice *ret);
-/* The same through any transaction of db, such as a view; txn NULL: -EIO. */
+/* 0, ERR_KEY_NOT_FOUND, or failure. *ret lies in the database: valid until the next change.
+ * txn is any transaction of db, such as a view; NULL gives -EIO. */
 int db_get_in(struct db *db, MDB_txn *txn, enum db_table t, struct slice key, struct slice *ret);
 int db_put(struct db *db, enum db_table t, struct slice key, struct slice value);
 int db_append(struct db *db, enum db_table t, struct slice key,

@@ -2,23 +2,13 @@
 #include "etcd/store/mvcc_internal.h"
 #include "etcd/store/mvcc_view.h"
 #include "etcd/store/spill.h"
+#include "wire/pb/pb_wire.h"
 
 /* upstream's bytes of a stored record: as its bucket holds them, see etcd.md section c and
  * server/storage/mvcc/hash.go, kv.pb.go */
 #define UPSTREAM_REV_BYTES   18 /* main 8, '_', sub 8, and 't' for a tombstone */
-#define VARINT_BYTES_MAX     10
-#define UPSTREAM_FIELD_BYTES (1 + VARINT_BYTES_MAX)
+#define UPSTREAM_FIELD_BYTES (1 + PB_VARINT_MAX)
 #define SORT_BYTES           (8u * 1024 * 1024) /* replaced versions in memory: 350,000 */
-
-static size_t put_varint(uint8_t *p, uint64_t v)
-{
-    size_t n = 0;
-
-    for (; v >= 0x80; v >>= 7)
-        p[n++] = (uint8_t)(v | 0x80);
-    p[n++] = (uint8_t)v;
-    return n;
-}
 
 /* A field of protobuf: number and wire type, then the number or the length; zero is left out. */
 static uint32_t hash_field(uint32_t crc, unsigned number, unsigned wire_type, uint64_t v)
@@ -28,7 +18,7 @@ static uint32_t hash_field(uint32_t crc, unsigned number, unsigned wire_type, ui
     if (v == 0)
         return crc;
     raw[0] = (uint8_t)(number << 3 | wire_type);
-    return crc32c(crc, raw, 1 + put_varint(raw + 1, v));
+    return crc32c(crc, raw, (size_t)(pb_write_varint(raw + 1, v) - raw));
 }
 
 static uint32_t hash_bytes(uint32_t crc, unsigned number, struct slice s)

@@ -13,7 +13,7 @@ void wire_header_set(struct wire_header *h, uint64_t cluster_id, uint64_t member
     uint8_t *p = h->bytes;
 
     *p++ = HEADER_TAG;
-    p = wire_put_varint(p, inner);
+    p = pb_write_varint(p, inner);
     p = wire_put_number(p, 1 << 3, cluster_id);
     p = wire_put_number(p, 2 << 3, member_id);
     p = wire_put_number(p, 3 << 3, (uint64_t)revision);

@@ -7,6 +7,7 @@
 #define ETCD_KV_WIRE_H
 
 #include "etcd/store/mvcc.h"
+#include "wire/pb/pb_wire.h"
 
 /* Protobuf tags: field number << 3 | wire type (0 varint, 2 bytes). */
 enum {
@@ -23,14 +24,6 @@ static inline size_t wire_varint_size(uint64_t v)
     return (size_t)(70 - __builtin_clzll(v | 1)) / 7;
 }
 
-static inline uint8_t *wire_put_varint(uint8_t *p, uint64_t v)
-{
-    for (; v >= 0x80; v >>= 7)
-        *p++ = (uint8_t)(v | 0x80);
-    *p++ = (uint8_t)v;
-    return p;
-}
-
 static inline size_t wire_number_size(uint64_t v)
 {
     return v ? 1 + wire_varint_size(v) : 0;
@@ -41,7 +34,7 @@ static inline uint8_t *wire_put_number(uint8_t *p, uint8_t tag, uint64_t v)
     if (!v)
         return p;
     *p++ = tag;
-    return wire_put_varint(p, v);
+    return pb_write_varint(p, v);
 }
 
 static inline size_t wire_bytes_size(size_t n)
@@ -54,7 +47,7 @@ static inline uint8_t *wire_put_bytes(uint8_t *p, uint8_t tag, struct slice s)
     if (!s.n)
         return p;
     *p++ = tag;
-    p = wire_put_varint(p, s.n);
+    p = pb_write_varint(p, s.n);
     memcpy(p, s.p, s.n);
     return p + s.n;
 }
@@ -71,7 +64,7 @@ static inline size_t wire_kv_size(const struct mvcc_kv *kv)
 static inline uint8_t *wire_put_kv(uint8_t *p, uint8_t tag, const struct mvcc_kv *kv, size_t size)
 {
     *p++ = tag;
-    p = wire_put_varint(p, size);
+    p = pb_write_varint(p, size);
     p = wire_put_bytes(p, KV_TAG_KEY, kv->key);
     p = wire_put_number(p, KV_TAG_CREATE, (uint64_t)kv->create_rev);
     p = wire_put_number(p, KV_TAG_MOD, (uint64_t)kv->mod_rev);

@@ -51,7 +51,7 @@ int watch_wire_event_put(struct buf *out, const struct mvcc_event *ev, const str
         return r;
     uint8_t *start = out->p + out->n, *p = start;
     *p++ = TAG_EVENTS;
-    p = wire_put_varint(p, inner);
+    p = pb_write_varint(p, inner);
     p = wire_put_number(p, TAG_EVENT_TYPE, type);
     p = wire_put_kv(p, TAG_EVENT_KV, now, kv);
     if (prev)
