@@ -12,6 +12,8 @@
 #ifndef BASE_ARENA_H
 #define BASE_ARENA_H
 
+#include <stdarg.h>
+
 #include "base/slice.h"
 #include "base/util.h"
 
@@ -58,5 +60,9 @@ static inline bool arena_overdrawn(const struct arena *a)
 }
 /* A copy of n bytes followed by a NUL; NULL when max is passed. */
 void *arena_dup(struct arena *a, const void *p, size_t n);
+/* The formatted text, followed by a NUL; p is NULL when max is passed. They make no copy on the
+ * heap, so the text may be a secret. */
+struct slice arena_fmt(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+struct slice arena_vfmt(struct arena *a, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
 
 #endif

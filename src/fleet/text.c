@@ -15,17 +15,13 @@ const char *text_copy(struct arena *a, struct slice s)
 
 const char *text_fmt(struct arena *a, const char *fmt, ...)
 {
-    char *text = NULL;
     va_list ap;
 
     va_start(ap, fmt);
-    const int n = vasprintf(&text, fmt, ap);
+    const struct slice text = arena_vfmt(a, fmt, ap);
     va_end(ap);
-    assert(n >= 0);
-    const char *copy = text_copy(a, slice_of(text, (size_t)n));
-    explicit_bzero(text, (size_t)n);
-    free(text);
-    return copy;
+    assert(text.p);
+    return (const char *)text.p;
 }
 
 const char *text_member(struct arena *a, const struct json *obj, const char *key)

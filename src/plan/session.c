@@ -24,17 +24,14 @@ const char *session_data_dir(void)
 
 const char *session_text(struct session *s, const char *fmt, ...)
 {
-    cleanup_free char *text = NULL;
     va_list ap;
 
     va_start(ap, fmt);
-    const int n = vasprintf(&text, fmt, ap);
+    const struct slice text = arena_vfmt(&s->arena, fmt, ap);
     va_end(ap);
-    const char *copy = n < 0 ? NULL : arena_dup(&s->arena, text, (size_t)n);
-    if (!copy)
+    if (!text.p)
         abort();
-    explicit_bzero(text, (size_t)n);
-    return copy;
+    return (const char *)text.p;
 }
 
 static int find_token(struct session *s)

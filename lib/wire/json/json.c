@@ -35,23 +35,6 @@ struct json *json_bool(struct arena *a, bool truth)
     return v;
 }
 
-/* Formatted into the arena; false when it is used up. */
-static bool PRINTF_LIKE(3, 0)
-    format(struct arena *a, struct slice *ret, const char *fmt, va_list args)
-{
-    va_list again;
-
-    va_copy(again, args);
-    int n = vsnprintf(NULL, 0, fmt, again);
-    va_end(again);
-    char *p = n < 0 ? NULL : arena_alloc(a, (size_t)n + 1);
-    if (!p)
-        return false;
-    vsnprintf(p, (size_t)n + 1, fmt, args);
-    *ret = slice_of(p, (size_t)n);
-    return true;
-}
-
 struct json *json_i64(struct arena *a, int64_t v)
 {
     char digits[24]; /* sign and 19 digits */
@@ -73,13 +56,12 @@ struct json *json_cstr(struct arena *a, const char *s)
 
 struct json *json_fmt(struct arena *a, const char *fmt, ...)
 {
-    struct slice text;
     va_list args;
 
     va_start(args, fmt);
-    bool ok = format(a, &text, fmt, args);
+    const struct slice text = arena_vfmt(a, fmt, args);
     va_end(args);
-    return ok ? node_text(a, JSON_STR, text) : NULL;
+    return text.p ? node_text(a, JSON_STR, text) : NULL;
 }
 
 struct json *json_arr(struct arena *a)

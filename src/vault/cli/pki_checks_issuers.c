@@ -4,7 +4,7 @@
 #include "base/buf.h"
 #include "base/clock.h"
 #include "base/rfc3339.h"
-#include "http-client/http_session.h"
+#include "http-client/http.h"
 #include "vault/cli/pki_health.h"
 
 #define DIRECTORY_BYTES_MAX 65536 /* An ACME directory has a few URLs. */
@@ -162,13 +162,6 @@ void health_root_issued_leaves(struct health *h)
                       "No root has signed any of the leaves that were read.");
 }
 
-static int keep_body(struct http_transfer *t, struct slice piece, struct err *e)
-{
-    if (buf_append_slice(http_transfer_user(t), piece) < 0)
-        return err_set(e, ERR_LIMIT, "the response is too long");
-    return 0;
-}
-
 /* No token is sent, and the server's certificate is not verified, because ACME clients may trust
  * other CAs than this machine does. Returns what is wrong, or NULL. */
 static const char *try_directory(struct cli *c, const char *base)
@@ -186,7 +179,7 @@ static const char *try_directory(struct cli *c, const char *base)
         return cli_fmt(c, "%s", e.msg);
     const struct http_transfer_conf get = {.url = cli_path_join(c, base, "acme/directory"),
                                            .timeout_ms = DIRECTORY_MS,
-                                           .on_body = keep_body,
+                                           .on_body = http_body_to_buf,
                                            .user = &body};
     struct http_transfer *t = http_transfer_new(session, &get);
     const int r = http_transfer_run(t, &e);

@@ -25,7 +25,7 @@ static void quoted_option(struct cli *c, const char *option, const char *value)
     quote(c->out, slice_str(value));
 }
 
-static void print_curl(struct cli *c, const struct http_request *rq, const char *base)
+static void print_curl(struct cli *c, const struct http_api_request *rq, const char *base)
 {
     const char *address = env_setting(c, ENV_ADDRESS);
 
@@ -101,7 +101,7 @@ static void print_policy(struct cli *c, const struct api_call *call)
             needs_sudo(call->path) ? ", \"sudo\"" : "");
 }
 
-void shown_print(struct cli *c, const struct api_call *call, const struct http_request *rq,
+void shown_print(struct cli *c, const struct api_call *call, const struct http_api_request *rq,
                  const char *base)
 {
     if (c->f.output_policy)

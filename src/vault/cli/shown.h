@@ -8,7 +8,7 @@
 #include "http-client/http.h"
 
 /* The token is never printed: the curl command asks `vault print token` for it. */
-void shown_print(struct cli *c, const struct api_call *call, const struct http_request *rq,
+void shown_print(struct cli *c, const struct api_call *call, const struct http_api_request *rq,
                  const char *base);
 
 #endif

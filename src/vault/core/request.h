@@ -51,9 +51,6 @@
 
 #define REQUEST_CAPTURES_MAX 8 /* names in one route's pattern; the longest has three */
 
-/* The arguments of "%.*s". */
-#define SLICE_ARG(s) (int)(s).n, (const char *)(s).p
-
 struct field_value;
 struct vault;
 struct mount;
@@ -313,8 +310,6 @@ struct slice time_rfc3339(struct arena *a, uint64_t ns);
 struct slice duration_text(struct arena *a, int64_t seconds);
 
 /* Bytes in the arena; an empty slice when it is used up (arena_failed tells). */
-struct slice arena_fmt(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
-struct slice arena_vfmt(struct arena *a, const char *fmt, va_list ap) PRINTF_LIKE(2, 0);
 struct slice arena_lower(struct arena *a, struct slice s);
 
 #endif

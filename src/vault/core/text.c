@@ -7,32 +7,6 @@
 #include "base/rfc3339.h"
 #include "vault/core/request.h"
 
-struct slice arena_vfmt(struct arena *a, const char *fmt, va_list ap)
-{
-    va_list again;
-    char small[256];
-
-    va_copy(again, ap);
-    int n = vsnprintf(small, sizeof small, fmt, ap);
-    char *p = n < 0 ? NULL : arena_alloc(a, (size_t)n + 1);
-    if (p && (size_t)n < sizeof small)
-        memcpy(p, small, (size_t)n + 1);
-    else if (p)
-        vsnprintf(p, (size_t)n + 1, fmt, again);
-    va_end(again);
-    return p ? slice_of(p, (size_t)n) : SLICE_EMPTY;
-}
-
-struct slice arena_fmt(struct arena *a, const char *fmt, ...)
-{
-    va_list ap;
-
-    va_start(ap, fmt);
-    struct slice s = arena_vfmt(a, fmt, ap);
-    va_end(ap);
-    return s;
-}
-
 struct slice arena_lower(struct arena *a, struct slice s)
 {
     char *p = arena_dup(a, s.p, s.n);
