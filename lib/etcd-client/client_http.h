@@ -1,13 +1,13 @@
 /*
  * client_http: requests in HTTP to an endpoint of etcd, each on a connection of its own. The
- * connection is made as for gRPC, and http-client/http_pending.h does the rest.
+ * connection is made as for gRPC, and http-client/http_client.h does the rest.
  */
 #ifndef CLIENT_CLIENT_HTTP_H
 #define CLIENT_CLIENT_HTTP_H
 
 #include "etcd-client/client_internal.h"
 #include "etcd-client/v2_answer.h"
-#include "http-client/http_pending.h"
+#include "http-client/http_client.h"
 
 /* For endpoints with TLS; tls_context_free. 0, or what is wrong with conf's files. */
 int client_http_tls(const struct client_conf *conf, struct tls_context **ret, struct err *e);

@@ -1,12 +1,13 @@
 #include "http-client/http.h"
 
+#include <dirent.h>
 #include <strings.h>
 
-#include "http-client/http_authorities.h"
-#include "http-client/http_session.h"
+#include "base/file.h"
 
 /* Go's client waits one to one and a half seconds between attempts. */
 #define RETRY_WAIT_US 1000000
+#define HASH_DIGITS   8
 
 struct http {
     struct http_conf conf;
@@ -70,6 +71,40 @@ static int set_address(struct http *h, struct err *e)
     return 0;
 }
 
+int http_authorities_read(const char *dir, struct buf *out, struct err *e)
+{
+    DIR *d = opendir(dir);
+    int r = d ? 0 : -errno;
+
+    for (const struct dirent *it; r == 0 && d && (it = readdir(d));) {
+        cleanup_free char *file = xasprintf("%s/%s", dir, it->d_name);
+        cleanup_buf struct buf one = {.max = HTTP_AUTHORITIES_MAX};
+        struct stat st;
+        if (stat(file, &st) < 0 || !S_ISREG(st.st_mode))
+            continue;
+        r = file_read(AT_FDCWD, file, &one);
+        r = r ?: buf_append_slice(out, buf_slice(&one));
+        r = r ?: buf_append_byte(out, '\n');
+    }
+    if (d)
+        closedir(d);
+    return r < 0 ? err_set(e, r, "read the authorities in %s", dir) : 0;
+}
+
+/* Returns whether the directory has a name that `openssl rehash` makes. */
+static bool has_hashed_names(const char *dir)
+{
+    DIR *d = opendir(dir);
+    bool found = false;
+
+    for (const struct dirent *it; !found && d && (it = readdir(d));)
+        found = strspn(it->d_name, "0123456789abcdef") == HASH_DIGITS &&
+                strcmp(it->d_name + HASH_DIGITS, ".0") == 0;
+    if (d)
+        closedir(d);
+    return found;
+}
+
 /* libcurl finds a CA in a directory only under the hash of its name. */
 static int read_ca_path(struct http *h, struct err *e)
 {
@@ -77,7 +112,7 @@ static int read_ca_path(struct http *h, struct err *e)
 
     buf_init(&h->authorities, HTTP_AUTHORITIES_MAX);
     if (!c->ca_path || c->ca_cert || c->ca_bytes || c->skip_verify || !is_https(h->base) ||
-        http_authorities_are_hashed(c->ca_path))
+        has_hashed_names(c->ca_path))
         return 0;
     return http_authorities_read(c->ca_path, &h->authorities, e);
 }
@@ -151,7 +186,8 @@ static int take_body(struct http_transfer *t, struct slice piece, struct err *e)
 }
 
 /* Upstream's words for a failed exchange begin with the verb as Go writes it: Get "URL": why. */
-static int no_answer(const struct http_request *rq, const char *url, const char *why, struct err *e)
+static int no_answer(const struct http_api_request *rq, const char *url, const char *why,
+                     struct err *e)
 {
     char verb[16];
 
@@ -196,7 +232,8 @@ static bool lacks_location(const struct http_conf *c, const struct http_result *
     return c->follow && !result->redirects && (status == 301 || status == 302 || status == 307);
 }
 
-int http_send(struct http *h, const struct http_request *rq, struct http_reply *ret, struct err *e)
+int http_send(struct http *h, const struct http_api_request *rq, struct http_reply *ret,
+              struct err *e)
 {
     cleanup_free char *url = xasprintf("%s%s", h->base, rq->target);
     struct sink sink = {rq->to, &ret->body};

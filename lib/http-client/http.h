@@ -1,15 +1,142 @@
 /*
- * http: requests to the API of one server, over the blocking client (http_session.h), with the
- * whole response in memory. It can follow a redirect as Vault's clients do (http_redirects_vault),
- * and try again after a failure, a status 412 or a status 5xx.
+ * http: the blocking HTTP client, on libcurl.
+ *
+ * A session holds the settings, and keeps connections for later requests. A transfer is one request
+ * with the redirects that it leads to; several may be under way at once. Only http and https are
+ * spoken, with TLS 1.2 or later. http_rules.h decides on redirects and proxies. A session and its
+ * transfers belong to one thread at a time.
  */
 #ifndef HTTP_CLIENT_HTTP_H
 #define HTTP_CLIENT_HTTP_H
 
 #include <stdio.h>
 
+#include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "http-client/http_rules.h"
+
+/* Everything is optional. Strings are borrowed for the life of the session. */
+struct http_session_conf {
+    const struct http_redirect_rules *redirects; /* NULL: none is followed */
+    bool https_only;
+    bool path_as_is; /* ".." and "." stay in paths, for the server to judge */
+    const char *user_agent;
+    const char *proxy;       /* takes the place of the environment's */
+    const char *unix_socket; /* every request goes there */
+    const char *connect_to;  /* "HOST:PORT:OTHER_HOST:OTHER_PORT" */
+
+    /* If any of these three is set, the system's CAs are not trusted. ca_pem overrides ca_file. */
+    struct slice ca_pem;
+    const char *ca_file, *ca_dir;
+    const char *client_cert, *client_key; /* files */
+    bool skip_verify;
+
+    unsigned connect_ms; /* 0: five minutes */
+    /* A transfer fails when it is slower than slow_bytes a second for slow_s seconds. */
+    unsigned slow_bytes, slow_s;
+    /* Called at least once a second during a transfer; true makes it fail. */
+    bool (*cancelled)(void *ctx);
+    void *ctx;
+};
+
+struct http_session;
+/* 0, ERR_CONFIG if libcurl is not installed, or -ENOMEM. */
+int http_session_new(const struct http_session_conf *conf, struct http_session **ret,
+                     struct err *e);
+/* Its transfers have to be freed before. NULL is allowed. */
+void http_session_free(struct http_session *s);
+static inline void cleanup_http_session_p(struct http_session **s)
+{
+    http_session_free(*s);
+}
+#define cleanup_http_session __attribute__((cleanup(cleanup_http_session_p)))
+
+/* A key with which requests to Amazon's S3 are signed (signature version 4). */
+struct http_aws_key {
+    const char *id; /* NULL: there is none */
+    const char *secret;
+    const char *region; /* NULL: us-east-1 */
+};
+
+struct http_transfer;
+/* Everything is borrowed for the life of the transfer, except url and headers, which are copied. */
+struct http_transfer_conf {
+    const char *method; /* NULL: GET */
+    const char *url;
+    const char *const *headers; /* "Name: value", ends with NULL; may be NULL */
+    struct slice body;          /* p NULL: none */
+    struct http_aws_key aws;    /* for requests without a body */
+    uint64_t range_from;        /* asks for the bytes from this offset on */
+    unsigned timeout_ms;        /* for all of it, redirects included; 0: none */
+    /* Takes the next piece of the last response's body, whatever its status. A negative result
+     * ends the transfer, with that code and the message in e. */
+    int (*on_body)(struct http_transfer *t, struct slice piece, struct err *e);
+    void *user;
+};
+/* An on_body that appends to the struct buf in `user`. Returns 0, or ERR_LIMIT if that is full. */
+int http_body_to_buf(struct http_transfer *t, struct slice piece, struct err *e);
+
+enum http_failure {
+    HTTP_FAILURE_NONE,
+    HTTP_FAILURE_CONNECT,       /* Nobody accepts the connection. */
+    HTTP_FAILURE_TIMEOUT,       /* One of the limits of time or speed was passed. */
+    HTTP_FAILURE_INTERRUPTED,   /* The connection ended before the response did. */
+    HTTP_FAILURE_TLS_HANDSHAKE, /* The server may speak no TLS. */
+    HTTP_FAILURE_TLS_VERIFY,    /* The server's certificate is not trusted. */
+    HTTP_FAILURE_CA_FILE,       /* The CAs cannot be read. */
+    HTTP_FAILURE_SCHEME,        /* The URL or a redirect has a scheme that is not allowed. */
+    HTTP_FAILURE_CALLBACK,      /* on_body has failed. */
+    HTTP_FAILURE_OTHER,
+};
+
+/* What is known of a transfer so far. */
+struct http_result {
+    unsigned status;     /* 0: no response has come */
+    const char *url;     /* of the last request */
+    unsigned redirects;  /* that were followed */
+    const char *refused; /* where a redirect led whose scheme is not allowed, or NULL */
+    enum http_failure failure;
+    /* After a failure: on_body's error, or ERR_UNAVAILABLE. It quotes no URL and no header. */
+    struct err error;
+};
+
+/* Sends nothing yet. Never NULL. */
+struct http_transfer *http_transfer_new(struct http_session *s,
+                                        const struct http_transfer_conf *conf);
+/* Cancels the transfer if it is under way, and zeroes the copies of its headers. Not from within
+ * on_body. NULL is allowed. */
+void http_transfer_free(struct http_transfer *t);
+
+/* Starts the transfer, which goes on during http_session_wait. One that has ended repeats its last
+ * request, with the time limit anew. 0, -ENOMEM or ERR_INTERNAL. */
+int http_transfer_start(struct http_transfer *t, struct err *e);
+/* Lets all transfers go on, and waits at most wait_ms for the network. *ret is a transfer that has
+ * ended, well or not, or NULL; it may be NULL before the time is over. 0, -ENOMEM or
+ * ERR_INTERNAL. */
+int http_session_wait(struct http_session *s, int wait_ms, struct http_transfer **ret,
+                      struct err *e);
+/* Starts the session's only transfer and waits for its end. 0 for a whole response of any status,
+ * or the result's error, or what the two functions above fail with. */
+int http_transfer_run(struct http_transfer *t, struct err *e);
+
+/* These may be called from on_body, too. What they return is valid until the transfer goes on. */
+void *http_transfer_user(const struct http_transfer *t);
+const struct http_result *http_transfer_result(const struct http_transfer *t);
+/* The value of a header of the last response; index counts those of that name from 0. p is NULL if
+ * there is none. */
+struct slice http_transfer_header(const struct http_transfer *t, const char *name, size_t index);
+/* The seconds that the header Retry-After asks for, or 0. */
+uint64_t http_transfer_retry_after_s(const struct http_transfer *t);
+/* Calls visit for each header of the last response, in order. Its texts last only for the call. */
+void http_transfer_each_header(const struct http_transfer *t,
+                               void (*visit)(void *ctx, const char *name, struct slice value),
+                               void *ctx);
+
+/*
+ * Requests to the API of one server, with the whole response in memory. They can follow a redirect
+ * as Vault's clients do, and be tried again after a failure, a status 412 or a status 5xx.
+ */
 
 #define HTTP_BODY_MAX (64u * 1024 * 1024) /* twice the largest request the server takes */
 
@@ -29,7 +156,7 @@ void http_free(struct http *h);
 /* The address requests go to, as errors print it: of a unix socket http://localhost. */
 const char *http_base(const struct http *h);
 
-struct http_request {
+struct http_api_request {
     const char *method, *target; /* "/v1/sys/init?x=y" */
     const char *const *headers;  /* "Name: value", NULL-terminated */
     struct slice body;           /* p NULL: none */
@@ -42,6 +169,83 @@ struct http_reply {
     char *url;       /* the one that answered; free() */
 };
 /* 0 for any status, or negative with e saying why there was no answer. */
-int http_send(struct http *h, const struct http_request *rq, struct http_reply *ret, struct err *e);
+int http_send(struct http *h, const struct http_api_request *rq, struct http_reply *ret,
+              struct err *e);
+
+/* Bytes. libcurl takes no more, and all authorities of Debian take 220 kB. */
+#define HTTP_AUTHORITIES_MAX ((size_t)8000000)
+
+/* Appends every regular file of the directory, whatever its name, as HashiCorp's client reads them.
+ * Returns 0, or a negated errno with e. */
+int http_authorities_read(const char *dir, struct buf *out, struct err *e);
+
+/*
+ * Downloads, each with a size limit. One that fails on its way, or meets a busy server, is tried
+ * again after a pause, from the byte that it had reached (RFC 9110, section 14).
+ */
+
+#define HTTP_DOWNLOADS_PARALLEL   4    /* Registries slow down a client that asks for many more. */
+#define HTTP_DOWNLOAD_TRIES       5    /* Counted while a download brings nothing new. */
+#define HTTP_DOWNLOAD_PAUSE_MAX_S 60   /* A server that asks for a longer pause is given up. */
+#define HTTP_DOWNLOAD_PROBLEM_MAX 4096 /* Bytes that are kept of a response that is an error. */
+
+struct http_download {
+    /* The request; everything is borrowed. */
+    const char *url;
+    const char *accept;        /* media types, or NULL */
+    const char *authorization; /* the header's value, "Bearer ...", or NULL */
+    struct http_aws_key aws;
+    const char *if_none_match; /* an ETag: 304 instead of what is known already; or NULL */
+    const char *if_range;      /* an ETag or date: resumes at `done` only if it still holds */
+    bool may_change;           /* without if_range it begins again instead of resuming */
+    const char *label;         /* names it to the observer; NULL: that does not hear of it */
+    uint64_t size;             /* bytes it has to have, 0 when not known */
+    uint64_t max;              /* without a size, a longer body is an error */
+    uint64_t done;             /* bytes that are here already; it is kept current */
+    unsigned tries;            /* 0: HTTP_DOWNLOAD_TRIES */
+    bool any_status;           /* a status other than 200, 206 and 304 is no error */
+    struct arena *arena;       /* for the response's strings; NULL: none are kept */
+    void *ctx;
+    /* Called when its turn comes, if not NULL. It may set done, and returns 0, 1 if the download
+     * is not needed any more, -EBUSY to be called again later, or an error. */
+    int (*begin)(struct http_download *d, struct err *e);
+    /* Takes bytes at an offset. A server may begin again at 0: then earlier offsets come again. */
+    int (*write)(struct http_download *d, uint64_t offset, const void *p, size_t n, struct err *e);
+    /* Called when all of it is here, if not NULL. */
+    int (*end)(struct http_download *d, struct err *e);
+
+    /* The response. Strings are NULL when absent. */
+    long status; /* 0: none came */
+    const char *etag, *modified, *type;
+    const char *link;      /* Link (RFC 8288) */
+    const char *challenge; /* WWW-Authenticate, but never that of a server behind a redirect */
+    uint64_t max_age_s;    /* how long it may be used without asking */
+    char *problem;         /* the beginning of the body, if the status is not 200 or 206 */
+
+    /* Set in the one download that has made the run fail. */
+    enum http_failure failure;
+    bool bad_status;
+};
+
+/* Hears of the downloads that have a label, to show their progress. */
+struct http_download_observer {
+    void (*begun)(void *ctx, const struct http_download *d);
+    /* Called several times a second, also if no bytes have come. */
+    void (*advanced)(void *ctx, uint64_t bytes);
+    void (*ended)(void *ctx);
+    void *ctx;
+};
+
+/* Runs the downloads in their order, HTTP_DOWNLOADS_PARALLEL at a time. The first that fails for
+ * good ends the others, which keep what they have. observer may be NULL. Returns 0, what a callback
+ * returned, ERR_LIMIT, ERR_MALFORMED (other bytes than were asked for) or ERR_UNAVAILABLE (no
+ * response, or a bad status). Messages name the host, never the path or query. */
+int http_download_run(struct http_session *s, struct http_download *downloads, size_t n,
+                      const struct http_download_observer *observer, struct err *e);
+
+/* Makes out the destination of d, and its maximum the limit. */
+void http_download_to_buf(struct http_download *d, struct buf *out);
+/* The host and port of d's URL, for messages. */
+struct slice http_download_host(const struct http_download *d);
 
 #endif

@@ -5,7 +5,7 @@
 #ifndef HTTP_CLIENT_HTTP_DOWNLOAD_INTERNAL_H
 #define HTTP_CLIENT_HTTP_DOWNLOAD_INTERNAL_H
 
-#include "http-client/http_download.h"
+#include "http-client/http.h"
 
 /*
  *   NEW -> WAITING <-> RUNNING -> DONE     NEW and WAITING lead to DONE if nothing is missing.

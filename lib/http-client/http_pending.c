@@ -1,5 +1,4 @@
-#include "http-client/http_pending.h"
-
+/* One request on a private loop. */
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>

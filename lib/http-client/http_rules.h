@@ -1,6 +1,6 @@
 /*
  * http_rules: which redirects are followed, what goes along with them, and which proxy a request
- * uses. Pure. The blocking client (http_session.h) asks here before every request. The client on
+ * uses. Pure. The blocking client (http.h) asks here before every request. The client on
  * the event loop (http_client.h) talks to etcd's members only, follows no redirect and uses no
  * proxy.
  */

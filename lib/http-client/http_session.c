@@ -113,6 +113,25 @@ struct slice http_transfer_header(const struct http_transfer *t, const char *nam
     return slice_trim(slice_str(h->value), " \t\r\n"); /* libcurl leaves "\r" in an empty value */
 }
 
+void http_transfer_each_header(const struct http_transfer *t,
+                               void (*visit)(void *ctx, const char *name, struct slice value),
+                               void *ctx)
+{
+    struct curl_header *h = NULL;
+
+    while (t->result.status && (h = libcurl.easy_nextheader(t->curl, CURLH_HEADER, -1, h)))
+        visit(ctx, h->name, slice_trim(slice_str(h->value), " \t\r\n"));
+}
+
+int http_body_to_buf(struct http_transfer *t, struct slice piece, struct err *e)
+{
+    struct buf *body = t->conf.user;
+
+    if (buf_append_slice(body, piece) < 0)
+        return err_set(e, ERR_LIMIT, "the answer is longer than %zu bytes", body->max);
+    return 0;
+}
+
 uint64_t http_transfer_retry_after_s(const struct http_transfer *t)
 {
     curl_off_t seconds = 0;

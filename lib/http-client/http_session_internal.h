@@ -5,7 +5,7 @@
 #ifndef HTTP_CLIENT_HTTP_SESSION_INTERNAL_H
 #define HTTP_CLIENT_HTTP_SESSION_INTERNAL_H
 
-#include "http-client/http_session.h"
+#include "http-client/http.h"
 #include "http-client/libcurl.h"
 
 struct http_session {

@@ -1,8 +1,7 @@
 # libcurl is loaded at run time (libcurl.h), so only its headers are needed here.
 lib_http_client = static_library('http_client',
-  'http.c', 'http_authorities.c',
-  'http_client.c', 'http_client_conn.c', 'http_client_dial.c', 'http_download.c', 'http_download_try.c',
-  'http_fetch.c', 'http_headers.c', 'http_pending.c', 'http_rules.c', 'http_session.c', 'http_session_options.c', 'http_session_url.c',
+  'http.c', 'http_client.c', 'http_client_conn.c', 'http_client_dial.c', 'http_download.c', 'http_download_try.c',
+  'http_pending.c', 'http_rules.c', 'http_session.c', 'http_session_options.c', 'http_session_url.c',
   'libcurl.c',
   include_directories: inc, dependencies: [dep_io, dep_curl.partial_dependency(compile_args: true, includes: true)])
 dep_http_client = declare_dependency(link_with: lib_http_client, dependencies: dep_io)

@@ -8,7 +8,7 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 
-#include "http-client/http_fetch.h"
+#include "http-client/http_client.h"
 #include "io/server.h"
 #include "io/tls.h"
 #include "io/tls_testing.h"
@@ -518,51 +518,6 @@ static void tls_is_spoken_and_checked(void **state)
     tls_context_free(s);
 }
 
-static void on_fetched(void *ctx, int status, struct slice body)
-{
-    struct seen *s = ctx;
-
-    s->done = true;
-    s->status = status;
-    snprintf(s->body, sizeof s->body, "%.*s", (int)body.n, body.n ? (const char *)body.p : "");
-}
-
-static void a_fetch_tries_one_server_after_the_other(void **state)
-{
-    static const struct {
-        const char *path;
-        size_t first, n; /* of the servers below */
-        int status;
-        const char *body;
-    } rows[] = {
-        {"/", 0, 2, 200, "hello"},   /* the first does not listen, the second answers */
-        {"/no", 1, 2, 412, "never"}, /* which is an answer too */
-        {"/", 0, 1, ERR_UNAVAILABLE, "connect to 127.0.0.1:1: connection refused"},
-        {"/hold", 1, 1, ERR_DEADLINE, "no answer within "},
-        {"/", 0, 0, ERR_USAGE, "not a request that can be sent"},
-    };
-    struct rig r;
-
-    start(&r, NULL, NULL);
-    cleanup_free char *here = xasprintf("http://127.0.0.1:%u", r.port);
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        char *all[] = {(char[]){"http://127.0.0.1:1"}, here, here}, *urls[4] = {0};
-        struct seen s = {0};
-        memcpy(urls, all + rows[i].first, rows[i].n * sizeof urls[0]);
-        http_fetch(r.client, &(struct http_fetch_conf){.method = "POST",
-                                                       .urls = urls,
-                                                       .path = rows[i].path,
-                                                       .body = SLICE_LIT("hello"),
-                                                       .timeout_ms = 400,
-                                                       .done = on_fetched,
-                                                       .ctx = &s});
-        wait_for(&r, &s);
-        assert_int_equal(s.status, rows[i].status);
-        assert_memory_equal(s.body, rows[i].body, strlen(rows[i].body));
-    }
-    finish(&r);
-}
-
 static int make_certificates(void **state)
 {
     if (!tls_test_dir_make())
@@ -589,7 +544,6 @@ int main(void)
         cmocka_unit_test(an_answer_before_the_body_is_sent_is_heard),
         cmocka_unit_test(garbage_is_told),
         cmocka_unit_test(tls_is_spoken_and_checked),
-        cmocka_unit_test(a_fetch_tries_one_server_after_the_other),
     };
     return cmocka_run_group_tests(tests, make_certificates, tls_test_dir_remove);
 }

@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 
 #include "base/clock.h"
-#include "http-client/http_pending.h"
+#include "http-client/http_client.h"
 #include "http-client/stub_testing.h"
 
 #define RESPONSE_MAX 8

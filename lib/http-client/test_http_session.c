@@ -6,7 +6,6 @@
 #include <cmocka.h>
 
 #include "http-client/http.h"
-#include "http-client/http_download.h"
 #include "http-client/stub_testing.h"
 
 #define BODY_MAX                 16
@@ -202,10 +201,11 @@ static void each_request_of_a_transfer_chooses_its_proxy(void **state)
 /* Returns the status of a PUT with a token, or the error. */
 static int put(const struct http_conf *conf, struct err *e)
 {
-    const struct http_request request = {.method = "PUT",
-                                         .target = "/v1/../x",
-                                         .headers = (const char *const[]){"X-Vault-Token: t", NULL},
-                                         .body = SLICE_LIT("{}")};
+    const struct http_api_request request = {.method = "PUT",
+                                             .target = "/v1/../x",
+                                             .headers =
+                                                 (const char *const[]){"X-Vault-Token: t", NULL},
+                                             .body = SLICE_LIT("{}")};
     struct http_reply reply;
     struct http *h;
 

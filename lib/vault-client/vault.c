@@ -88,7 +88,7 @@ static int exchange(struct vault *v, struct arena *a, const struct vault_request
     const char *headers[ARRAY_LEN(more) + 2] = {"X-Vault-Request: true"};
     size_t n = 1;
     struct slice text = rq->body ? json_text(a, rq->body) : SLICE_EMPTY;
-    const struct http_request http = {
+    const struct http_api_request http = {
         .method = list ? "GET" : rq->method, .target = target, .headers = headers, .body = text};
     struct http_reply reply;
 

@@ -8,7 +8,7 @@
 #include "base/percent.h"
 #include "drill/drill.h"
 #include "drill/drill_limits.h"
-#include "http-client/http_headers.h"
+#include "http-client/http.h"
 
 static const struct http_redirect_rules redirects = {.max = 30,
                                                      .follow = HTTP_FOLLOW_GET,
@@ -102,15 +102,6 @@ static int make_request(struct exchange *x, const struct json *settings,
     return r ?: c->url && !arena_failed(a) ? 0 : -ENOBUFS;
 }
 
-/* A body that never ends must not hold up the drill, so the transfer stops at the limit. */
-static int on_body(struct http_transfer *t, struct slice piece, struct err *e)
-{
-    struct exchange *x = http_transfer_user(t);
-
-    x->truncated = buf_append_slice(&x->response, piece) < 0;
-    return x->truncated ? err_say(e, ERR_LIMIT, "the response is too large") : 0;
-}
-
 static void on_header(void *ctx, const char *name, struct slice value)
 {
     struct exchange *x = ctx;
@@ -161,6 +152,8 @@ static int send_request(struct exchange *x, const struct http_session_conf *sess
     do
         r = http_transfer_run(t, e);
     while (r < 0 && http_transfer_result(t)->failure == HTTP_FAILURE_CONNECT && retries-- > 0);
+    /* A body that never ends must not hold up the drill, so the transfer stops at the limit. */
+    x->truncated = r == ERR_LIMIT;
     if (r == 0 || x->truncated)
         *ret = make_output(x, t);
     http_transfer_free(t);
@@ -181,8 +174,8 @@ int provider_http(struct drill *d, struct arena *a, const struct activity *act, 
     struct exchange x = {.arena = a};
     struct http_transfer_conf conf = {.timeout_ms =
                                           (unsigned)((act->timeout_ns + NS_PER_MS - 1) / NS_PER_MS),
-                                      .on_body = on_body,
-                                      .user = &x};
+                                      .on_body = http_body_to_buf,
+                                      .user = &x.response};
     int r;
 
     buf_init(&x.url, OUTPUT_BYTES_MAX);

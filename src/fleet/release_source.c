@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "crypto/signature.h"
-#include "http-client/http_download.h"
+#include "http-client/http.h"
 
 #define CONNECT_MS 10000
 /* A server that sends less than this for so long has stalled. */

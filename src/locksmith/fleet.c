@@ -60,7 +60,7 @@ static int post(const char *url, const char *path, const char *group, const char
     json_set_cstr(body, "client_params", params);
     r = http_send(
         http,
-        &(struct http_request){
+        &(struct http_api_request){
             .method = "POST", .target = path, .headers = headers, .body = json_text(&a, body)},
         &reply, e);
     if (r == 0 && (r = fleet_check_response(&a, reply.status, buf_slice(&reply.body), e)) < 0)

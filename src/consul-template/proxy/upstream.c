@@ -3,8 +3,8 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "base/log.h"
+#include "http-client/http.h"
 #include "http-client/http_client.h"
-#include "http-client/http_rules.h"
 #include "wire/http/http_url.h"
 
 #define DEADLINE_MS    90000 /* For a request with all its tries. Vault itself gives up then. */

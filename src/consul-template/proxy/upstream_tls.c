@@ -4,7 +4,7 @@
 #include <sys/mman.h>
 
 #include "base/file.h"
-#include "http-client/http_authorities.h"
+#include "http-client/http.h"
 
 /* A context reads its authorities from one file, so those of a variable or a directory are put into
  * a file in memory. Returns its descriptor, or negative. */

@@ -17,7 +17,7 @@
 
 #include <uv.h>
 
-#include "http-client/http_fetch.h"
+#include "etcd/peer/http_fetch.h"
 #include "raft/message.h"
 #include "wire/http/http.h"
 

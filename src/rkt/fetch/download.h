@@ -1,5 +1,5 @@
 /*
- * download: the shared HTTP client (http-client/http_download.h) with rkt's settings, progress
+ * download: the shared HTTP client (http-client/http.h) with rkt's settings, progress
  * lines and advice.
  *
  * Certificates are checked against the system's CAs, or the file that CURL_CA_BUNDLE or
@@ -8,7 +8,7 @@
 #ifndef RKT_FETCH_DOWNLOAD_H
 #define RKT_FETCH_DOWNLOAD_H
 
-#include "http-client/http_download.h"
+#include "http-client/http.h"
 #include "rkt/fetch/config.h"
 
 /* Free the session with http_session_free. Fails as http_session_new does. */

@@ -232,8 +232,8 @@ int api_call(struct cli *c, const struct api_call *call, struct api_answer *ret)
     make_headers(c, call, &headers);
     if (check_headers(c, &headers) < 0)
         return API_ERROR;
-    struct http_request rq = {call->method,     target_of(c, call), headers.line,
-                              body_of(c, call), call->to,           call->to || call->patient};
+    struct http_api_request rq = {call->method,     target_of(c, call), headers.line,
+                                  body_of(c, call), call->to,           call->to || call->patient};
     if (!call->aside && (c->f.output_curl_string || c->f.output_policy)) {
         shown_print(c, call, &rq, http_base(c->http));
         return API_SHOWN;

@@ -1,17 +1,10 @@
 #include "vault/core/fetch.h"
 
 #include "base/buf.h"
-#include "http-client/http_session.h"
+#include "http-client/http.h"
 #include "vault/core/outside.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
-
-static int take_body(struct http_transfer *t, struct slice piece, struct err *e)
-{
-    if (buf_append_slice(http_transfer_user(t), piece) < 0)
-        return err_set(e, ERR_LIMIT, "the answer is longer than %u bytes", FETCH_BODY_MAX);
-    return 0;
-}
 
 static bool is_ending(void *ctx)
 {
@@ -60,7 +53,7 @@ static struct http_transfer *new_transfer(struct http_session *s, const struct f
         .headers = sent.n ? headers : headers + 1,
         .body = sent.n ? sent : SLICE_EMPTY,
         .timeout_ms = FETCH_TOTAL_MS,
-        .on_body = take_body,
+        .on_body = http_body_to_buf,
         .user = body,
     };
     struct http_transfer *t = http_transfer_new(s, &conf);

@@ -65,8 +65,8 @@ int join_post(struct arena *a, const struct json *target, const struct join_post
         .timeout_ms = post->timeout_ms,
         .gives_up = is_stopping,
         .ctx = post->stopping};
-    const struct http_request request = {"PUT", post->path, (const char *const[]){NULL},
-                                         json_text(a, post->body)};
+    const struct http_api_request request = {"PUT", post->path, (const char *const[]){NULL},
+                                             json_text(a, post->body)};
     struct http_reply reply = {0};
     struct http *h = NULL;
     int r = arena_failed(a) ? err_set(e, -ENOMEM, "make a request") : http_new(&conf, &h, e);

@@ -247,7 +247,7 @@ static int send_call(struct transit_seal *t, struct call *c, const char *target,
     const char *const headers[] = {"Content-Type: application/json", "X-Vault-Request: true",
                                    token ?: t->namespace_header, token ? t->namespace_header : NULL,
                                    NULL};
-    const struct http_request request = {"PUT", target, headers, body};
+    const struct http_api_request request = {"PUT", target, headers, body};
     struct http *client = NULL;
     int r = http_new(&t->http, &client, e);
 

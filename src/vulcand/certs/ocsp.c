@@ -82,7 +82,7 @@ static int ask(const struct ocsp_query *q, const struct subject *s, const char *
     cleanup_free char *address = xasprintf("%.*s", (int)(target - url), url);
     const struct http_conf conf = {
         .address = address, .timeout_ms = TIMEOUT_MS, .gives_up = q->gives_up, .ctx = q->ctx};
-    const struct http_request request = {"POST", target[0] ? target : "/", headers, s->request};
+    const struct http_api_request request = {"POST", target[0] ? target : "/", headers, s->request};
     struct http_reply reply = {0};
     struct http *http = NULL;
     int r = http_new(&conf, &http, e) ?: http_send(http, &request, &reply, e);

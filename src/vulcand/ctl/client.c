@@ -39,7 +39,7 @@ int ctl_request(struct ctl *c, const char *method, const char *target, struct sl
                                  : "Content-Type: application/json",
                              authorization, NULL};
     cleanup_free char *path = xasprintf("/v2/%s", target);
-    const struct http_request request = {method, path, headers + !body.p, body};
+    const struct http_api_request request = {method, path, headers + !body.p, body};
     struct http_reply reply = {0};
     int r = c->http ? 0 : http_new(&conf, &c->http, &c->error);
 

@@ -14,7 +14,7 @@ struct webhook {
     struct arena arena;
     uint64_t added_ns;
     const char *origin; /* It is logged. The path is not, because it may be a secret. */
-    struct http_request request;
+    struct http_api_request request;
 };
 
 static void run(struct work *work, size_t thread)
@@ -88,7 +88,7 @@ void webhook_send(uv_loop_t *loop, struct work_queue **queue, const struct model
     arena_init(&w->arena, 16 * (size_t)MODEL_VALUE_MAX);
     const char *const *headers = keep_headers(w, &hook->headers);
     w->origin = keep(w, origin);
-    w->request = (struct http_request){
+    w->request = (struct http_api_request){
         keep(w, slice_str(hook->method)), keep(w, slice_str(target)), headers,
         hook->body.n ? slice_of(keep(w, hook->body), hook->body.n) : SLICE_EMPTY};
     if (arena_failed(&w->arena))

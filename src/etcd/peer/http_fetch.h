@@ -2,8 +2,8 @@
  * http_fetch: one small request, tried at several servers in turn until one answers, and its whole
  * answer in memory. On the loop's thread; see http_client.h.
  */
-#ifndef HTTP_CLIENT_HTTP_FETCH_H
-#define HTTP_CLIENT_HTTP_FETCH_H
+#ifndef ETCD_PEER_HTTP_FETCH_H
+#define ETCD_PEER_HTTP_FETCH_H
 
 #include "http-client/http_client.h"
 

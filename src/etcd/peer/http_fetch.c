@@ -1,4 +1,4 @@
-#include "http-client/http_fetch.h"
+#include "etcd/peer/http_fetch.h"
 
 #include "base/clock.h"
 
