@@ -29,7 +29,7 @@ int client_http_start(const struct endpoint *ep, struct tls_context *tls,
                       const struct client_http_request *rq, uint64_t deadline_ns,
                       struct http_pending **ret, struct err *e)
 {
-    struct http_header headers[3] = {{SLICE_LIT("Connection"), SLICE_LIT("close")}};
+    struct http_header headers[4] = {{SLICE_LIT("Connection"), SLICE_LIT("close")}};
     struct http_pending_conf conf = {
         .tls = ep->tls ? tls : NULL,
         .server_name = ep->server_name ?: ep->host,
@@ -49,6 +49,8 @@ int client_http_start(const struct endpoint *ep, struct tls_context *tls,
     if (rq->type)
         headers[conf.nheaders++] =
             (struct http_header){SLICE_LIT("Content-Type"), slice_str(rq->type)};
+    if (rq->extra.value.p)
+        headers[conf.nheaders++] = rq->extra;
     int r = client_dial(ep, deadline_ns, &conf.fd, e);
     return r < 0 ? r : http_pending_start(&conf, ret, e);
 }

@@ -20,8 +20,9 @@ struct client_http_request {
     const char *authorization; /* or NULL */
     const char *type;          /* of the body; NULL: there is none */
     struct slice body;
-    size_t response_max; /* bytes of the response's body */
-    const char *host;    /* for the header Host; NULL: the endpoint's host and port */
+    size_t response_max;      /* bytes of the response's body */
+    const char *host;         /* for the header Host; NULL: the endpoint's host and port */
+    struct http_header extra; /* It is sent unless value.p is NULL. */
 };
 /* Connects before deadline_ns (monotonic) and begins to send. 0, or negative: nothing was sent. */
 int client_http_start(const struct endpoint *ep, struct tls_context *tls,

@@ -19,30 +19,23 @@ static int prepare_tls(struct fleet *f, struct tls_files files, struct err *e)
 static int start(struct fleet *f, const struct https_request *rq, struct tls_context *tls,
                  struct http_pending **ret, struct err *e)
 {
-    const struct http_header headers[] = {
-        {SLICE_LIT("Connection"), SLICE_LIT("close")},
-        {SLICE_LIT("Content-Type"), SLICE_LIT("application/json")},
-        {SLICE_LIT("X-Vault-Token"), slice_str(rq->vault_token)},
-    };
-    struct http_pending_conf conf = {
-        .tls = tls,
-        .server_name = rq->host,
-        .authority = text_fmt(&f->a, "%s:%u", rq->host, rq->port),
+    const struct client_http_request request = {
+        .host = text_fmt(&f->a, "%s:%u", rq->host, rq->port),
         .method = rq->method,
         .target = rq->path,
-        .headers = headers,
-        .nheaders = ARRAY_LEN(headers) - !rq->vault_token,
+        .type = "application/json",
+        .extra = {SLICE_LIT("X-Vault-Token"), slice_str(rq->vault_token)},
         .body = rq->body ? json_text(&f->a, rq->body) : SLICE_EMPTY,
         .response_max = rq->response_max ?: RESPONSE_MAX,
     };
     const uint64_t deadline_ns =
         clock_mono_ns(&clock_system) + MIN(rq->timeout_ms, CONNECT_MS) * NS_PER_MS;
     struct endpoint endpoint;
-    int r = endpoint_parse(&endpoint, conf.authority, true, e);
+    int r = endpoint_parse(&endpoint, request.host, tls != NULL, e);
 
-    r = r ?: client_dial(&endpoint, deadline_ns, &conf.fd, e);
+    r = r ?: client_http_start(&endpoint, tls, &request, deadline_ns, ret, e);
     endpoint_deinit(&endpoint);
-    return r ?: http_pending_start(&conf, ret, e);
+    return r;
 }
 
 int https_send(struct fleet *f, const struct https_request *rq, struct json **ret, struct err *e)
