@@ -69,4 +69,7 @@ static inline struct slice slice_trim(struct slice s, const char *bytes)
     return s;
 }
 
+/* The arguments of "%.*s". */
+#define SLICE_ARG(s) (int)(s).n, (const char *)(s).p
+
 #endif

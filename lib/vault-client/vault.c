@@ -1,14 +1,13 @@
 #include "vault-client/vault.h"
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/percent.h"
 #include "http-client/http.h"
+#include "kube/api.h"
 
 #define TIMEOUT_MS   30000
 #define RETRIES      2
 #define LOGIN_MAX    ((size_t)4 << 20) /* memory of a login and its answer */
-#define JWT_PATH     "/var/run/secrets/kubernetes.io/serviceaccount/token"
 #define MOUNTS_PATH  "sys/internal/ui/mounts/"
 #define JWT_MAX      (64u * 1024)
 #define LEASE_MAX_S  (100LL * 365 * 86400) /* so that nanoseconds fit */
@@ -160,13 +159,12 @@ static const struct method *find_method(const char *type)
 
 static int add_jwt(struct arena *a, struct json *body, struct err *e)
 {
-    cleanup_buf struct buf jwt = {.max = JWT_MAX};
-    int r = file_read(AT_FDCWD, JWT_PATH, &jwt);
+    struct slice jwt;
+    int r = kube_read_credential(a, KUBE_POD_TOKEN_FILE, JWT_MAX, &jwt);
 
     if (r < 0)
-        return err_set(e, r, "%s", JWT_PATH);
-    struct slice s = slice_trim(buf_slice(&jwt), " \n");
-    json_set_cstr(body, "jwt", json_str(a, slice_of(arena_dup(a, s.p, s.n), s.n)));
+        return err_set(e, r, "%s", KUBE_POD_TOKEN_FILE);
+    json_set_cstr(body, "jwt", json_str(a, jwt));
     return 0;
 }
 

@@ -3,6 +3,7 @@
 
 #include "fleet/https.h"
 #include "fleet/identity.h"
+#include "kube/api.h"
 
 #define TIMEOUT_MS 10000
 /* A report waits for these responses. */
@@ -63,9 +64,8 @@ static int call(struct fleet *f, struct https_request rq, int also_good, struct 
     if (status < 300 || status == also_good)
         return 0;
     /* An API server that is starting also responds with 403 and 404. */
-    return err_say(e, status == 400 || status == 422 ? ERR_CONFIG : ERR_UNAVAILABLE,
-                   "Kubernetes' %s: status %d: %s", rq.path, status,
-                   text_printable(&f->a, text_member(&f->a, *ret, "message")));
+    const int code = status == 400 || status == 422 ? ERR_CONFIG : ERR_UNAVAILABLE;
+    return err_wrap(e, kube_status_error(e, code, status, *ret), "Kubernetes' %s", rq.path);
 }
 
 static int create(struct fleet *f, const char *collection, const char *json, struct err *e)

@@ -1,5 +1,5 @@
 # Sources of stead-fleet; the program itself is made in bin/.
-fleet_deps = [dep_cli, dep_etcd_client, dep_tar, dep_tpm, dep_zlib, dep_secretbox, dep_sodium, dep_systemd]
+fleet_deps = [dep_cli, dep_etcd_client, dep_kube, dep_tar, dep_tpm, dep_zlib, dep_secretbox, dep_sodium, dep_systemd]
 lib_fleet = static_library('fleet_core',
   'access.c', 'api.c', 'ca.c', 'cert.c', 'etcd.c', 'fleet.c', 'found.c', 'host.c', 'https.c', 'identity.c',
   'kubernetes.c', 'kubernetes_api.c',

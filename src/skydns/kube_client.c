@@ -1,17 +1,16 @@
 #include "skydns/kube_client.h"
 
-#include <fcntl.h>
-
 #include "base/backoff.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "http-client/http_client.h"
 #include "io/tls.h"
+#include "kube/api.h"
 #include "skydns/kube_sync.h"
 #include "wire/http/http_url.h"
 
-#define TOKEN_MAX  8192 /* That of a service account has about 1,000 bytes. */
-#define SILENCE_MS ((KUBE_WATCH_S + 15) * 1000)
+#define TOKEN_MAX   8192              /* That of a service account has about 1,000 bytes. */
+#define REQUEST_MAX ((size_t)4 << 20) /* Linux passes no flag of more than half of this. */
+#define SILENCE_MS  ((KUBE_WATCH_S + 15) * 1000)
 /* A watch that ends sooner counts as a failure for the delay, so that no server makes us spin. */
 #define STEADY_MS 10000
 
@@ -40,23 +39,22 @@ struct kube_client {
 };
 
 /* Makes the value of the header Authorization, which stays empty without a token file. */
-static int read_token(const char *path, struct buf *out, struct err *e)
+static int read_token(struct arena *a, const char *path, struct slice *ret, struct err *e)
 {
-    cleanup_buf struct buf text = {.max = TOKEN_MAX};
+    struct slice token;
 
-    buf_init(out, sizeof "Bearer " + TOKEN_MAX);
     if (!*path)
         return 0;
-    const int r = file_read(AT_FDCWD, path, &text);
+    const int r = kube_read_credential(a, path, TOKEN_MAX, &token);
     if (r < 0)
         return err_set(e, r, "kube-token-file: read '%s'", path);
-    const struct slice token = slice_trim(buf_slice(&text), " \t\r\n");
     bool valid = token.n > 0;
     for (size_t i = 0; i < token.n; i++)
         valid &= token.p[i] > ' ' && token.p[i] < 0x7f;
     if (!valid)
         return err_say(e, ERR_CONFIG, "kube-token-file: expected one token in '%s'", path);
-    return buf_append_str(out, "Bearer ") ?: buf_append_slice(out, token);
+    *ret = arena_fmt(a, "Bearer %.*s", SLICE_ARG(token));
+    return ret->p ? 0 : err_set(e, -ENOMEM, "kube-token-file");
 }
 
 /*
@@ -145,26 +143,28 @@ static void request(uv_timer_t *timer)
 {
     struct follower *f = timer->data;
     struct kube_client *c = f->client;
-    cleanup_buf struct buf token = {0};
+    __attribute__((cleanup(arena_deinit))) struct arena a = {.max = REQUEST_MAX};
+    struct slice token = SLICE_EMPTY;
     struct err e = {0};
 
     if (c->tls && tls_context_stale(c->tls) && tls_context_reload(c->tls, &e) < 0)
         log_warn("kubernetes", "the previous certificates stay in use", LOG_STR("error", e.msg));
-    const int r = read_token(c->conf.flags->kube_token_file, &token, &e);
+    const int r = read_token(&a, c->conf.flags->kube_token_file, &token, &e);
     if (r < 0) {
         go_on(f, false, r, &e);
         return;
     }
-    const struct slice server = slice_trim(slice_str(c->conf.flags->kube_api[f->server]), "/");
     cleanup_free char *target = kube_sync_request(&f->sync);
-    cleanup_free char *url = xasprintf("%.*s%s", (int)server.n, (const char *)server.p, target);
+    const char *url =
+        kube_url(&a, slice_str(c->conf.flags->kube_api[f->server]), slice_str(target));
+    assert(url);
     /* The server checks a connection's certificate at each request, so one that stayed open would
      * be refused once that has ended. */
     const struct http_header headers[] = {
         {SLICE_LIT("Connection"), SLICE_LIT("close")},
         {SLICE_LIT("Accept"), SLICE_LIT("application/json")},
         {SLICE_LIT("User-Agent"), SLICE_LIT("stead-skydns/" STEAD_VERSION)},
-        {SLICE_LIT("Authorization"), buf_slice(&token)}};
+        {SLICE_LIT("Authorization"), token}};
 
     f->began_ms = uv_now(c->conf.loop);
     http_client_ask(c->http, &(struct http_ask){.method = "GET",
@@ -194,7 +194,8 @@ static void on_invalid(void *ctx, const char *why)
 static int check_flags(const struct flags *f, bool *ret_tls, struct err *e)
 {
     const bool has_files = *f->kube_ca_cert || *f->kube_token_file || *f->kube_cert || *f->kube_key;
-    cleanup_buf struct buf token = {0};
+    __attribute__((cleanup(arena_deinit))) struct arena a = {.max = REQUEST_MAX};
+    struct slice token = SLICE_EMPTY;
     struct http_url url;
 
     if (!flags_name_kubernetes(f))
@@ -208,7 +209,7 @@ static int check_flags(const struct flags *f, bool *ret_tls, struct err *e)
     }
     if (!*f->kube_cert != !*f->kube_key)
         return err_say(e, ERR_USAGE, "give both -kube-cert and -kube-key, or neither");
-    return read_token(f->kube_token_file, &token, e);
+    return read_token(&a, f->kube_token_file, &token, e);
 }
 
 int kube_client_new(const struct kube_client_conf *conf, struct kube_client **ret, struct err *e)

@@ -1,6 +1,7 @@
 #include "skydns/kube_sync.h"
 
 #include "base/percent.h"
+#include "kube/api.h"
 
 /* A page is parsed in one turn of the loop. A usual slice has up to 100 endpoints and 40 KB. */
 #define PAGE_OBJECTS 50
@@ -9,8 +10,7 @@
 #define TREE_MAX  (8 * TEXT_MAX)
 #define TEXT_KEPT ((size_t)256 << 10)
 /* Kubernetes supports 150,000 pods. This has room for each in ten services, with two addresses. */
-#define ITEMS_MAX   ((size_t)4 << 20)
-#define MESSAGE_MAX 300 /* bytes of the server's reason that are logged */
+#define ITEMS_MAX ((size_t)4 << 20)
 
 static const char *const paths[KUBE_KINDS] = {
     [KUBE_SERVICES] = "/api/v1/services",
@@ -73,11 +73,7 @@ static int remember_version(struct kube_sync *s, const struct json *object, stru
 /* status is the API's object of the kind Status, or NULL. */
 static int refusal(int64_t code, const struct json *status, struct err *e)
 {
-    const struct slice message = json_get_str(status, "message");
-
-    return err_say(e, code == 410 ? -ESTALE : -EPROTO, "status %lld%s%.*s", (long long)code,
-                   message.n ? ": " : "", (int)MIN(message.n, (size_t)MESSAGE_MAX),
-                   message.n ? (const char *)message.p : "");
+    return kube_status_error(e, code == 410 ? -ESTALE : -EPROTO, code, status);
 }
 
 static int put(struct kube_sync *s, struct kube_table *t, const struct json *json, struct err *e)

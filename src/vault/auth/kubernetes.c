@@ -2,16 +2,15 @@
 #include "vault/auth/kubernetes.h"
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "jwt/keys.h"
+#include "kube/api.h"
 #include "vault/auth/jwt.h"
 #include "vault/auth/params.h"
 #include "vault/auth/service_account.h"
 #include "vault/core/fetch.h"
 #include "vault/core/go_text.h"
 
-#define POD_DIRECTORY     "/var/run/secrets/kubernetes.io/serviceaccount/"
 #define POD_FILE_MAX      ((size_t)1 << 20) /* A bundle of all public CAs has a quarter of this. */
 #define ANNOTATION_PREFIX "vault.hashicorp.com/alias-metadata-"
 #define BLANKS            " \t\r\n"
@@ -34,22 +33,16 @@ static int deny(const struct login *l, const char *why)
     return req_fail(l->rq, 403, "permission denied");
 }
 
-/* Gives the setting, or else that file of the pod in which vault runs. The file is read each time,
- * because the kubelet replaces it. */
+/* Gives the setting, or else that file of the pod in which vault runs. */
 static int setting_or_file(struct login *l, const char *name, const char *path, struct slice *ret)
 {
-    cleanup_buf struct buf text = {.max = POD_FILE_MAX};
-
     *ret = slice_trim(json_get_str(l->config, name), BLANKS);
     if (ret->n || json_get_bool(l->config, "disable_local_ca_jwt", false))
         return 0;
-    const int r = file_read(AT_FDCWD, path, &text);
-    if (r < 0)
-        return r == -ENOENT ? 0 : req_fail(l->rq, 500, "read %s: %s", path, strerror(-r));
-    *ret = arena_fmt(l->rq->arena, "%.*s", SLICE_ARG(slice_trim(buf_slice(&text), BLANKS)));
-    if (text.n)
-        explicit_bzero(text.p, text.n);
-    return ret->p ? 0 : -ENOMEM;
+    const int r = kube_read_credential(l->rq->arena, path, POD_FILE_MAX, ret);
+    if (r == 0 || r == -ENOENT)
+        return 0;
+    return r == -ENOMEM ? r : req_fail(l->rq, 500, "read %s: %s", path, strerror(-r));
 }
 
 /* An outage or a missing right of the reviewer is no verdict on the client's token. */
@@ -66,10 +59,8 @@ static int ask(const struct login *l, struct slice path, const struct json *body
                struct json **ret)
 {
     struct arena *a = l->rq->arena;
-    const struct slice host = slice_trim(json_get_str(l->config, "kubernetes_host"), "/" BLANKS);
-    const char *scheme = memmem(host.p ?: (const void *)"", host.n, "://", 3) ? "" : "https://";
     const struct fetch f = {
-        .url = (const char *)arena_fmt(a, "%s%.*s%.*s", scheme, SLICE_ARG(host), SLICE_ARG(path)).p,
+        .url = kube_url(a, json_get_str(l->config, "kubernetes_host"), path),
         .bearer =
             (const char *)arena_fmt(a, "%.*s", SLICE_ARG(l->reviewer.n ? l->reviewer : l->token)).p,
         .ca_pem = l->ca_pem,
@@ -272,8 +263,8 @@ static int login(struct request *rq)
     if (r == -ENOENT)
         return req_fail(rq, 400, "could not load backend configuration");
     r = r ?: check_claims(&l);
-    r = r ?: setting_or_file(&l, "token_reviewer_jwt", POD_DIRECTORY "token", &l.reviewer);
-    r = r ?: setting_or_file(&l, "kubernetes_ca_cert", POD_DIRECTORY "ca.crt", &l.ca_pem);
+    r = r ?: setting_or_file(&l, "token_reviewer_jwt", KUBE_POD_TOKEN_FILE, &l.reviewer);
+    r = r ?: setting_or_file(&l, "kubernetes_ca_cert", KUBE_POD_CA_FILE, &l.ca_pem);
     r = r ?: check_account(&l) ?: fill_auth(&l, auth);
     rq->resp.auth = r == 0 ? auth : NULL;
     return r;

@@ -1,0 +1,40 @@
+#include "kube/api.h"
+
+#include "base/file.h"
+
+#define BLANKS      " \t\r\n"
+#define MESSAGE_MAX ((size_t)300) /* With its context, a message fits into a struct err. */
+
+int kube_read_credential(struct arena *a, const char *path, size_t max, struct slice *ret)
+{
+    cleanup_buf struct buf file = {.max = max};
+    const int r = file_read(AT_FDCWD, path, &file);
+    const struct slice text = slice_trim(buf_slice(&file), BLANKS);
+    const char *copy = r < 0 ? NULL : arena_dup(a, text.p, text.n);
+
+    if (file.n)
+        explicit_bzero(file.p, file.n);
+    if (!copy)
+        return r < 0 ? r : -ENOMEM;
+    *ret = slice_of(copy, text.n);
+    return 0;
+}
+
+const char *kube_url(struct arena *a, struct slice server, struct slice path)
+{
+    server = slice_trim(server, "/" BLANKS);
+    const char *scheme = server.n && memmem(server.p, server.n, "://", 3) ? "" : "https://";
+
+    return (const char *)arena_fmt(a, "%s%.*s%.*s", scheme, SLICE_ARG(server), SLICE_ARG(path)).p;
+}
+
+int kube_status_error(struct err *e, int code, int64_t status, const struct json *body)
+{
+    const struct slice message = json_get_str(body, "message");
+    uint8_t text[MESSAGE_MAX + 1] = {0};
+
+    for (size_t i = 0; i < message.n && i < MESSAGE_MAX; i++)
+        text[i] = message.p[i] < ' ' || message.p[i] == 0x7f ? '?' : message.p[i];
+    return err_say(e, code, "status %lld%s%s", (long long)status, message.n ? ": " : "",
+                   (const char *)text);
+}

@@ -1,0 +1,3 @@
+lib_kube = static_library('kube', 'api.c', include_directories: inc, dependencies: dep_json)
+dep_kube = declare_dependency(link_with: lib_kube, dependencies: dep_json)
+unit_tests += [['kube', 'kube_api', files('test_api.c'), dep_kube]]

@@ -1,0 +1,65 @@
+#include <stdarg.h>
+#include <stddef.h>
+#include <setjmp.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include <sys/mman.h>
+
+#include "base/file.h"
+#include "kube/api.h"
+
+static void a_credential_is_trimmed_and_limited(void **state)
+{
+    cleanup_close int fd = memfd_create("token", MFD_CLOEXEC);
+    cleanup_free char *path = xasprintf("/proc/self/fd/%d", fd);
+    struct slice token = SLICE_EMPTY;
+    struct arena a;
+
+    arena_init(&a, 4096);
+    assert_int_equal(kube_read_credential(&a, path, 64, &token), 0);
+    assert_int_equal(token.n, 0);
+    assert_int_equal(file_write_fd(fd, SLICE_LIT(" secret\r\n")), 0);
+    assert_int_equal(kube_read_credential(&a, path, 64, &token), 0);
+    assert_true(slice_eq_str(token, "secret"));
+    assert_int_equal(kube_read_credential(&a, path, 4, &token), -ENOBUFS);
+    assert_int_equal(kube_read_credential(&a, "", 64, &token), -ENOENT);
+    arena_deinit(&a);
+}
+
+static void a_server_has_https_by_default(void **state)
+{
+    struct arena a;
+
+    arena_init(&a, 4096);
+    assert_string_equal(kube_url(&a, SLICE_LIT("k:6443\n"), SLICE_LIT("/api")),
+                        "https://k:6443/api");
+    assert_string_equal(kube_url(&a, SLICE_LIT("http://k/"), SLICE_LIT("/api")), "http://k/api");
+    arena_deinit(&a);
+}
+
+static void a_status_is_one_short_line(void **state)
+{
+    struct err e = {0};
+    struct arena a;
+
+    arena_init(&a, 4096);
+    struct json *body = json_obj(&a);
+    json_set_cstr(body, "message", json_fmt(&a, "a\nb%400s", "c"));
+    assert_int_equal(kube_status_error(&e, -EPROTO, 403, body), -EPROTO);
+    assert_string_equal(e.msg, (const char *)arena_fmt(&a, "status 403: %-300s", "a?b").p);
+    assert_int_equal(kube_status_error(&e, -EPROTO, 502, NULL), -EPROTO);
+    assert_string_equal(e.msg, "status 502");
+    arena_deinit(&a);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_credential_is_trimmed_and_limited),
+        cmocka_unit_test(a_server_has_https_by_default),
+        cmocka_unit_test(a_status_is_one_short_line),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
