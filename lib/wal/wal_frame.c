@@ -20,7 +20,9 @@ bool wal_frame_empty(const struct buf *frame)
     return frame->n <= WAL_FRAME_HEAD;
 }
 
-/* type u8, entry type u8, 0 u16, data bytes u32, term u64, index u64, data, padding to 8. */
+/* type u8, entry type u8, 0 u16, data bytes u32, term u64, index u64, data, padding to 8. The
+ * types are 1 entry, 2 hard state and 3 snapshot mark. A hard state has the commit index as its
+ * index and the vote (u64) as its data. A snapshot mark has no data. */
 static int record_append(struct buf *frame, enum wal_record_type type, uint8_t entry_type,
                          uint64_t term, uint64_t index, struct slice data)
 {
@@ -103,7 +105,9 @@ uint32_t wal_payload_crc(uint32_t seed, uint64_t sequence, struct slice payload)
 
 /* magic u32, payload bytes u32, sequence u64, payload crc u32, zero sectors u32, 0 u32, head crc
  * u32. The checksums cover which segment, place and number the frame was written for, so that no
- * copy of a frame, in a value or left elsewhere, is ever taken for one. */
+ * copy of a frame, in a value or left elsewhere, is ever taken for one. The payload is records,
+ * zeros and the trailer "frameend", together a multiple of 32 bytes. Zero sectors counts the
+ * sectors after the head's in which the payload is all zeros. */
 static uint32_t head_crc(const uint8_t *p, uint32_t seed, uint64_t offset)
 {
     uint8_t at[8];

@@ -1,6 +1,6 @@
 /*
  * wal_internal: what the files of the log share among themselves and with their tests. The layout
- * is drawn in docs/formats/wal.md.
+ * is described in docs/formats/wal.md.
  */
 #ifndef WAL_INTERNAL_H
 #define WAL_INTERNAL_H

@@ -5,6 +5,10 @@
  * Page 0 and 1 each hold a root record ("meta") with its number of the transaction; the newer whole
  * one counts. All else is a tree of branch and leaf pages for each bucket. All numbers are little
  * endian.
+ *
+ * A page holds its head, its elements, and then their keys and values. Offsets count from the
+ * element. A branch element is key offset 4, key length 4, child page 8. A leaf element is
+ * flags, key offset, key length and value length, 4 bytes each; the value follows the key.
  */
 #ifndef WIRE_BBOLT_PAGE_H
 #define WIRE_BBOLT_PAGE_H

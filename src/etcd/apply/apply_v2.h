@@ -9,6 +9,8 @@
  * ours asks for (v2_request.since). If the asker knew all members to be ours, all take it, so it
  * need not have counted itself. Only then, too, is a directory updated in a cluster at version 3.5,
  * for upstream's 3.5 fails to do that.
+ *
+ * Removing a member advances the index by 2, and any other change of members or version by 1.
  */
 #ifndef ETCD_APPLY_V2_H
 #define ETCD_APPLY_V2_H

@@ -5,6 +5,11 @@
  * A record is its length in 8 bytes (in the top byte the padding to a multiple of 8), then a
  * protobuf with type, checksum and data. The checksum, CRC-32C, goes on from record to record and
  * from segment to segment.
+ *
+ * The top byte is 0x80 plus the padding, if there is any. A length of 0 marks the preallocated
+ * rest. Type 2 is an entry, and type 4 begins a segment with the checksum so far. A .snap file
+ * is a protobuf with a CRC-32C (field 1) and a Raft snapshot (2), whose data is the JSON of
+ * v2/dump.h.
  */
 #ifndef ETCD_BBOLT_LOG_H
 #define ETCD_BBOLT_LOG_H

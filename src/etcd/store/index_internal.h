@@ -13,6 +13,9 @@
  *
  * So one look-up finds an entry, and who walks over the table in its order and descends at each
  * sign meets all keys in theirs.
+ *
+ * A digest is the first 16 bytes of SHA-256(previous digest, part), starting from a digest of
+ * zeros. The stored count and sum of `index` cover both tables.
  */
 #ifndef ETCD_INDEX_INTERNAL_H
 #define ETCD_INDEX_INTERNAL_H

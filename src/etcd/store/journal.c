@@ -5,6 +5,10 @@
 /* A chunk fills one page of 4 KiB, less LMDB's header. Single pages are easy to use again. */
 #define CHUNK_BYTES 4080
 
+/* A chunk's key is its number. Its payload is the highest mod revision that it puts (8 bytes),
+ * and then changes, each beginning with one of these bytes. A put continues with a record of
+ * memtable.c. A removal continues with its first and its last key, each after a length of 4
+ * bytes. */
 enum change { CHANGE_PUT = 1, CHANGE_REMOVE = 2 };
 
 void journal_init(struct journal *j)

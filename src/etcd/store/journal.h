@@ -1,7 +1,6 @@
 /*
  * journal: the changes of the memtable, appended to a table so that each commit holds them.
- * Replaying the table gives the memtable as it was at that commit. docs/formats/store.md has the
- * format.
+ * Replaying the table gives the memtable as it was at that commit. journal.c has the format.
  */
 #ifndef ETCD_JOURNAL_H
 #define ETCD_JOURNAL_H

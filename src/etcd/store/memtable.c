@@ -2,8 +2,11 @@
 
 #include "wire/pb/pb_wire.h"
 
-/* A record begins with the length of its key (2 bytes), the length of its numbers (1) and its flags
- * (1). The key follows, and then the numbers as varints. docs/formats/store.md lists them. */
+/* A record begins with the length of its key (2 bytes), the length of its numbers (1) and its
+ * flags (1). The key follows, and then the numbers as varints. They are the mod revision and its
+ * sub revision; unless it is a tombstone, the create revision and the version; with FLAG_LEASE,
+ * the lease; and with FLAG_JUMPS, the main revision, sub revision and number of versions of two
+ * jumps. Other main revisions are stored as their distance from the mod revision. */
 #define HEAD_BYTES     4
 #define FLAG_TOMBSTONE 1u
 #define FLAG_LEASE     2u

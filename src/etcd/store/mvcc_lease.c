@@ -1,7 +1,10 @@
 #include "etcd/store/mvcc_internal.h"
 
 #define LEASE_ID_BYTES 8
-#define LEASE_BYTES    16 /* ttl 8, remaining 8 */
+/* The key of `lease` is the id (8 bytes); 0 remaining seconds mean the full TTL. The key of
+ * `lease_key` is the id and the revision of the put that attached the key, and its payload is
+ * empty. */
+#define LEASE_BYTES 16 /* ttl 8, remaining 8 */
 
 static struct slice lease_id(int64_t id, uint8_t out[LEASE_ID_BYTES])
 {

@@ -4,6 +4,9 @@
  * It covers what clients can see of each node: path, value, both indexes and the time of expiry.
  * The numbers of directories, garbage and the history are left out, because members differ in them
  * legitimately. The tree has no revisions, so a hash also says at which point it was made.
+ *
+ * A member asks for it with "stead_v2":true at /members/hashkv. Upstream and release 0.2 ignore
+ * that field, and the HashKV that clients get is unaffected.
  */
 #ifndef ETCD_V2_HASH_H
 #define ETCD_V2_HASH_H

@@ -2,7 +2,8 @@
 
 #define ROW_EVENT 'e' /* then the index */
 #define KEY_BYTES 9
-/* action 1, has_prev 1, time 8, length of the key 4, then the node and the one before it */
+/* action 1, has_prev 1, time 8, length of the key 4, then the node and the one before it. The
+ * key, the value and the previous value follow. */
 #define NODE_BYTES 29 /* is_dir 1, created, modified, expires 8 each, length of the value 4 */
 #define HEAD_BYTES (14 + 2 * NODE_BYTES)
 

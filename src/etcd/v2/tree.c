@@ -2,7 +2,10 @@
 
 #include "crypto/digest.h"
 
-/* The first byte of a row's key; 'e' is history.c's. */
+/* The first byte of a row's key; 'e' is history.c's. Numbers in keys have 8 bytes. Times are
+ * nanoseconds since 1970, or 0 for none, with the top bit flipped in keys. A node's payload is
+ * NODE_HEAD, its name if that is longer than V2_NAME_KEPT, and its value. An expiry row whose
+ * path no longer leads to its node is dropped without an event. v2_end shows the state's layout. */
 #define ROW_GARBAGE 'g' /* number of a directory that was removed */
 #define ROW_NODE    'n' /* number of its directory, name */
 #define ROW_STATE   "s"

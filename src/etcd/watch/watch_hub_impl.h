@@ -63,7 +63,8 @@
 #define WATCH_OUTBOX_BYTES (256u * 1024)
 /* And when the heads of its messages, of 30 to 40 bytes, fill this. */
 #define WATCH_OUTBOX_HEADS (16u * 1024)
-/* Messages made in one step of a flush: the next writes reach the disk while the rest is sent. */
+/* Messages made in one step of a flush: the next writes reach the disk while the rest is sent.
+ * Smaller steps would make a client's puts arrive one by one instead of in batches. */
 #define WATCH_FLUSH_BYTES (1024u * 1024)
 /* Scratch memory kept between publishes. */
 #define WATCH_SCRATCH_KEEP (1024u * 1024)
