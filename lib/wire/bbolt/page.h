@@ -1,6 +1,6 @@
 /*
- * page: how a bbolt database lays out its pages (docs/formats/bbolt.md). Pure: bytes to structs and
- * back, no opinion about which bytes are good but for the root record's checksum.
+ * page: how a bbolt database lays out its pages. Pure: bytes to structs and back, no opinion about
+ * which bytes are good but for the root record's checksum. docs/formats/bbolt.md has the buckets.
  *
  * Page 0 and 1 each hold a root record ("meta") with its number of the transaction; the newer whole
  * one counts. All else is a tree of branch and leaf pages for each bucket. All numbers are little
@@ -9,6 +9,7 @@
  * A page holds its head, its elements, and then their keys and values. Offsets count from the
  * element. A branch element is key offset 4, key length 4, child page 8. A leaf element is
  * flags, key offset, key length and value length, 4 bytes each; the value follows the key.
+ * A branch element's key is its child's first key. The page size is that of the writing machine.
  */
 #ifndef WIRE_BBOLT_PAGE_H
 #define WIRE_BBOLT_PAGE_H

@@ -9,7 +9,8 @@
  * The top byte is 0x80 plus the padding, if there is any. A length of 0 marks the preallocated
  * rest. Type 2 is an entry, and type 4 begins a segment with the checksum so far. A .snap file
  * is a protobuf with a CRC-32C (field 1) and a Raft snapshot (2), whose data is the JSON of
- * v2/dump.h.
+ * v2/dump.h. A record's type, checksum and data are its fields 1 to 3. An entry's data is an
+ * InternalRaftRequest or a request of the v2 API.
  */
 #ifndef ETCD_BBOLT_LOG_H
 #define ETCD_BBOLT_LOG_H
