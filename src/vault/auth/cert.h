@@ -5,6 +5,8 @@
  *
  * Stored below the mount: config; certs/NAME; crls/NAME, {"crl": PEM} or, from an import,
  * {"serials": {DECIMAL: {}}}.
+ *
+ * Imported serial numbers are revoked for every issuer.
  */
 #ifndef VAULT_AUTH_CERT_H
 #define VAULT_AUTH_CERT_H

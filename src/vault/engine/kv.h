@@ -4,6 +4,9 @@
  *
  * Stored below the mount: version 1 at data/PATH, the object's JSON text; version 2 at meta/PATH
  * (struct kv_meta) and vers/N/PATH, and config.
+ *
+ * In meta/PATH, "by" and "deleted_by" are [operation, display name, entity id if any]. Older
+ * records have neither.
  */
 #ifndef VAULT_ENGINE_KV_H
 #define VAULT_ENGINE_KV_H

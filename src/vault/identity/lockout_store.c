@@ -2,6 +2,8 @@
  * lockout_store: lockouts in storage. A key is the expiry in hex and a random id, so the expired
  * ones come first. The name may be a secret, and is only in the value: the expiry, then the mount's
  * accessor and the name as a record (store/record.h).
+ *
+ * The value's expiry is in nanoseconds, 8 bytes, little endian.
  */
 #include "vault/core/vault.h"
 #include "vault/identity/lockout.h"

@@ -4,6 +4,8 @@
  * All records become the first entry of the log, which counts only once its last request has found
  * neither a log nor a lock. storage_replace writes the same entry, but also builds a local store
  * in one transaction of LMDB, which keeps up to 512 MiB of pages in memory.
+ *
+ * If etcd refuses the entry, its pieces are deleted. If the outcome is unknown, they stay.
  */
 #ifndef VAULT_IMPORT_DESTINATION_ETCD_H
 #define VAULT_IMPORT_DESTINATION_ETCD_H

@@ -3,6 +3,10 @@
  *
  * The text of policy NAME lies at sys/policy/NAME. A token's acl is kept as long as none of its
  * policies was written and its templates mean the same, so that requests do not build it anew.
+ *
+ * Tokens with the same policies share the acl of the rules without templates. An entity gets a full
+ * acl of its own only if a template expands to the path of a shared rule, because the two must then
+ * be merged.
  */
 #ifndef VAULT_POLICY_POLICIES_H
 #define VAULT_POLICY_POLICIES_H

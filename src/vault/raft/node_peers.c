@@ -1,6 +1,9 @@
 /*
  * node_peers: Raft's messages between the nodes (docs/formats/vault-raft.md). To each node one
  * request is under way at a time, with all messages that have gathered. Its response has no body.
+ *
+ * A follower probes a silent leader, because a refused connection starts an election sooner than a
+ * timeout does.
  */
 #include "base/log.h"
 #include "raft/message_wire.h"

@@ -1,4 +1,10 @@
-/* replica_lead: the leader's batches, its lease, and handing over. */
+/*
+ * replica_lead: the leader's batches, its lease, and handing over.
+ *
+ * Each tick begins a round of heartbeats. The lease counts from the start of a round that a
+ * majority has answered, and uses the shortest election timeout of any node. A leader gives it up
+ * before handing over.
+ */
 #include "vault/raft/replica_internal.h"
 #include "vault/store/store_log.h"
 

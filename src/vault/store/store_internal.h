@@ -9,6 +9,8 @@
  *
  * Who has read thousands of keys shares a slot with some writer every time and would never commit.
  * Such a transaction is judged by whole hashes: `recent` has those of the keys written last.
+ *
+ * The hash is keyed, so nobody can choose paths that collide.
  */
 #ifndef VAULT_STORE_STORE_INTERNAL_H
 #define VAULT_STORE_STORE_INTERNAL_H

@@ -4,6 +4,9 @@
  * "policy/NAME" is the key (docs/formats/transit.md), "rotate/NAME" marks those that rotate by
  * themselves, so that the tick need not look at all of them; "config/keys", "config/cache" and
  * "import/wrapping-key" are the mount's own.
+ *
+ * The size in "config/cache" has no effect, because memo keeps the decoded keys. The wrapping key
+ * is RSA-4096, made on first use and stored as {"key": PKCS#8 in base64}.
  */
 #ifndef VAULT_ENGINE_TRANSIT_TRANSIT_STORE_H
 #define VAULT_ENGINE_TRANSIT_TRANSIT_STORE_H
