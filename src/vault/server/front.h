@@ -1,5 +1,8 @@
 /*
  * front: HTTP on the loop, requests on the pool, answers back on the loop.
+ *
+ * A request with a body above 256 KiB is dropped, without an audit entry, if its connection is
+ * reset before a thread has started on it.
  */
 #ifndef VAULT_SERVER_FRONT_H
 #define VAULT_SERVER_FRONT_H
