@@ -3,6 +3,9 @@
  *
  * Entrypoint and Cmd become one command, as appc has it, and are also kept apart as annotations, so
  * that a user's arguments can take Cmd's place, as they do with Docker.
+ *
+ * Unlike in Docker, a user other than root needs CAP_NET_BIND_SERVICE for ports below 1024. The
+ * pod's hosts and resolv.conf hide the image's, which are left over from the machine that built it.
  */
 #ifndef RKT_APPC_DOCKER_H
 #define RKT_APPC_DOCKER_H

@@ -1,5 +1,8 @@
 /*
  * isolators: what an app's isolators mean, as numbers an engine can set. Pure.
+ *
+ * Of two isolators with one name the later counts, except that removed capabilities and sysctls add
+ * up, and two for seccomp are refused.
  */
 #ifndef RKT_APPC_ISOLATORS_H
 #define RKT_APPC_ISOLATORS_H

@@ -1,5 +1,5 @@
 /*
- * cri: the server through which a kubelet runs its pods with rkt (docs/components/rkt-cri.md).
+ * cri: the server through which a kubelet runs its pods with rkt (docs/components/rkt.md).
  *
  * A sandbox is a mutable pod, and a container is one of its apps. One event loop answers queries
  * from memory. Whatever can wait runs as a job in a child process. All state is in the data

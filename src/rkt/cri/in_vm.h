@@ -1,6 +1,6 @@
 /*
  * in_vm: the sandboxes of the runtime handler "kvm", which are pods in virtual machines
- * (docs/components/rkt-vm.md). All that such a pod cannot have is refused here.
+ * (docs/components/rkt.md). All that such a pod cannot have is refused here.
  */
 #ifndef RKT_CRI_IN_VM_H
 #define RKT_CRI_IN_VM_H

@@ -1,5 +1,7 @@
 /*
  * confine: rights, given up in the order that works, and the program that runs with what is left.
+ *
+ * Every seccomp filter allows read, close and capset, which are called after it is loaded.
  */
 #ifndef RKT_ENGINE_CONFINE_H
 #define RKT_ENGINE_CONFINE_H

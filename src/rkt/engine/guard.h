@@ -4,6 +4,9 @@
  * Processes of ours run there, and who can open /proc/PID/exe of one could write to the program
  * that the host runs as root next time (CVE-2019-5736). So it is executed from a read-only copy of
  * its mount that no namespace holds, and cannot be read or traced by other processes.
+ *
+ * rkt executes it from such a mount directly. A second execve would be slow under a hypervisor,
+ * where glibc's queries of the processor's features are expensive.
  */
 #ifndef RKT_ENGINE_GUARD_H
 #define RKT_ENGINE_GUARD_H

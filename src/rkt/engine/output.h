@@ -7,6 +7,8 @@
  *
  * P instead of F: the line goes on in the next one. A log that has grown to OUTPUT_LOG_MAX becomes
  * logs/APP.1, and what was there before goes. It is made with the first line.
+ *
+ * The two outputs are separate streams, so lines written to both at once may be reordered.
  */
 #ifndef RKT_ENGINE_OUTPUT_H
 #define RKT_ENGINE_OUTPUT_H

@@ -1,5 +1,7 @@
 /*
  * program: what an app executes: the handlers before and after it, and itself.
+ *
+ * Handlers run as root, as upstream's do, with the app's capabilities and seccomp filter.
  */
 #ifndef RKT_ENGINE_PROGRAM_H
 #define RKT_ENGINE_PROGRAM_H

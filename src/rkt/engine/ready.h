@@ -5,6 +5,8 @@
  * So the end of the pipe says that all of them run, however long handlers before their start took.
  * An app that knows better when it is ready gets a socket of its own, never the manager's, and is
  * waited for.
+ *
+ * Only READY=1 counts on that socket. A fly app gets none, and rkt warns.
  */
 #ifndef RKT_ENGINE_READY_H
 #define RKT_ENGINE_READY_H

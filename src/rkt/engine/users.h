@@ -4,6 +4,10 @@
  * User N of the pod is user first + N on the host; files keep the numbers the pod sees, because
  * they are reached through id-mapped mounts. So trees are shared with other pods, and nothing is
  * chowned.
+ *
+ * This needs Linux 5.19. The writable layer has the host's ids, and a volume that cannot be
+ * id-mapped is mounted as it is. The user namespace owns the pod's network namespace, so that its
+ * root can bind low ports and set the network's sysctls.
  */
 #ifndef RKT_ENGINE_USERS_H
 #define RKT_ENGINE_USERS_H

@@ -10,6 +10,9 @@
  *   - extended attributes other than user.* and security.capability: left out
  *   - whiteouts of what lies outside, or of no name: refused
  * A later entry replaces an earlier one of its name, but a folder over a folder keeps its content.
+ *
+ * libarchive only reads. Its own extraction checks each part of a path with lstat, which is slow
+ * and races with other writers.
  */
 #ifndef RKT_PACK_UNPACK_H
 #define RKT_PACK_UNPACK_H

@@ -1,5 +1,13 @@
 /*
  * mutable: the files by which a mutable pod differs from others (docs/formats/rkt-pod.md).
+ *
+ *   mutable                     "overlay" or "copy"
+ *   cgroup-parent               the parent of the apps' cgroups, unless it is /rkt
+ *   cri-sandbox                 kubelet's RunPodSandboxRequest, as protobuf
+ *   cri-messages                what stage1 has printed
+ *   appsinfo/APP/cri-container  the part of a ContainerStatus that no other file gives
+ *   vm-apps, vm-forwards        a virtual machine's sockets for apps and forwarded ports
+ *   appsinfo/APP/vm-usage       the guest's last counters
  */
 #ifndef RKT_POD_MUTABLE_H
 #define RKT_POD_MUTABLE_H

@@ -10,6 +10,19 @@
  * with its holder.
  *
  * The engine runs with the folder as its working directory. Layout: docs/formats/rkt-pod.md.
+ *
+ * Other engines need not know these files:
+ *
+ *   name                    see name.h; a lock on prepared/ guards the move to run/
+ *   service                 empty; marks a pod of `rkt run --service`
+ *   pod-created             empty; its mtime is the time of creation
+ *   engine                  "kvm", "fly" or the path of another stage1; usually absent
+ *   private-users-prepared  SHIFT:COUNT
+ *   mds-token               32 hex digits for the metadata service
+ *   vm-sessions             a virtual machine's socket for enter and kill
+ *   appsinfo/APP/manifest   the image's manifest
+ *   appsinfo/APP/signer     who signed the image, if anybody
+ *   appsinfo/APP/devices/   copies of the device nodes that are volumes; root only
  */
 #ifndef RKT_POD_POD_H
 #define RKT_POD_POD_H

@@ -6,6 +6,9 @@
  * unmount both. So it is unmounted only in a private copy of the mount namespace, and the folder is
  * removed from there. When a mount point is removed, the kernel detaches its mounts in all other
  * namespaces, and that does not propagate.
+ *
+ * No removal enters a mount, not even a bind mount of the same file system. `image gc` and
+ * --overwrite unmount nothing, and fail with the mount point's path.
  */
 #ifndef RKT_POD_REMOVE_H
 #define RKT_POD_REMOVE_H

@@ -8,6 +8,9 @@
  *
  * An unpacked layer does not say which entries it had. Its blob is read again for that, but only if
  * the answer makes a difference.
+ *
+ * An implied directory over a symbolic link replaces the link. One whose lower directory was
+ * deleted by a whiteout or an opaque parent stays root's, with mode 0755.
  */
 #ifndef RKT_STORE_IMPLIED_H
 #define RKT_STORE_IMPLIED_H

@@ -1,6 +1,11 @@
 /*
  * record: the files cas/image/KEY: a line of JSON about the image, then its manifest as it came.
  * When the file was last written to is when the image was last used.
+ *
+ * The line has key, imported, latest, size and layers (each with digest, diffID and size), and may
+ * have signed, signer, repoDigest and untagged; store.h says what they mean. A layered image's key
+ * is verified whenever its record is read. An untagged image does not get its tag back when the
+ * newer image is removed.
  */
 #ifndef RKT_STORE_RECORD_H
 #define RKT_STORE_RECORD_H

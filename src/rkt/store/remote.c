@@ -1,4 +1,10 @@
-/* remote: what a fetch remembers of a URL: a file named by the URL's hash. */
+/*
+ * remote: what a fetch remembers of a URL: a file named by the URL's hash.
+ *
+ * The file is remote/SHA256. Its JSON has `of` (that hash again, because members can rename files),
+ * `key`, `version` (an ETag), `fresh_until`, and for a layered image `documents`: the index,
+ * manifest and configuration as the registry sent them.
+ */
 #include "base/file.h"
 #include "rkt/store/internal.h"
 

@@ -9,6 +9,9 @@
  *
  * Members of the data folder's group may add images without being root. Layout:
  * docs/formats/rkt-store.md.
+ *
+ * cas, cas/blob and its subdirectories are sticky, so only root can replace a directory of root's.
+ * The group is set when the directories are created.
  */
 #ifndef RKT_STORE_STORE_H
 #define RKT_STORE_STORE_H

@@ -1,5 +1,5 @@
 /*
- * host: the host's side of a pod in a virtual machine (docs/components/rkt-vm.md).
+ * host: the host's side of a pod in a virtual machine (docs/components/rkt.md).
  *
  * The engine opens the pod's network, roots and volumes as for --private-users. They are put into
  * the jail, which is the root directory of the proxy, QEMU and virtiofsd.

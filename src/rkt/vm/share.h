@@ -7,6 +7,8 @@
  *
  * The jail's directory `exports` has a file for each, whose inode gives the number. The monitors of
  * its apps hold a shared lock on that file, and the directory's own lock guards all changes.
+ *
+ * Exports are matched by inode, because Kubernetes gives each container volumes of its own.
  */
 #ifndef RKT_VM_SHARE_H
 #define RKT_VM_SHARE_H

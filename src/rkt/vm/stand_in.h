@@ -3,6 +3,9 @@
  *
  * To its monitor it looks like the app: it has the app's input and output, takes its signals, and
  * exits with its status. The guest is not trusted, and can report only on this app, in order.
+ *
+ * Any other report ends the app with 137. If the guest does not kill an app within 10 s, the
+ * monitor kills the stand-in, and the app counts as ended.
  */
 #ifndef RKT_VM_STAND_IN_H
 #define RKT_VM_STAND_IN_H
