@@ -3,6 +3,9 @@
  *
  * One line of sh looks for the runner in a cache on the target, asks for it if it is missing, and
  * executes it. docs/components/runner.md describes the exchange.
+ *
+ * The line passes through the user's login shell in single quotes, so it has no character that csh
+ * or fish would interpret there.
  */
 #ifndef RUNNER_BOOTSTRAP_H
 #define RUNNER_BOOTSTRAP_H

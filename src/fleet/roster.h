@@ -4,6 +4,10 @@
  * The module is pure. All strings lie in the caller's arena, and none is NULL unless it says so.
  * What the readers return has been validated, so names and addresses can go into paths, URLs and
  * settings files. Members of the JSON that this release does not know are written back unchanged.
+ *
+ * Beyond the struct's members, the settings may have `update` (rollout.h) and `seal_key`, with the
+ * `id` of vulcand's key and whether it was `adopted`. While the CA is rotated they have
+ * `next_issuer`, and later `old_issuer` and `old_key`.
  */
 #ifndef FLEET_ROSTER_H
 #define FLEET_ROSTER_H

@@ -1,5 +1,8 @@
 /*
  * routes: the requests that an agent serves (docs/components/fleet.md), and who may send each.
+ *
+ * The proof for /v1/join is {"type": "token", "secret": ...} or a TPM's (attestation.h). A request
+ * to /v1/sign with empty "csrs" only attests.
  */
 #ifndef FLEET_ROUTES_H
 #define FLEET_ROUTES_H

@@ -7,6 +7,9 @@
  *
  * The functions return 0, or what those of slot.h and firmware.h do. After a failure, the updater
  * has to be loaded again.
+ *
+ * The file has `version` (1), `kept`, `phase`, `rollout`, `trial_s` and `reason`. The file `armed`
+ * in UPDATER_OS_DIR says that the slot was armed in this boot.
  */
 #ifndef FLEET_UPDATER_H
 #define FLEET_UPDATER_H

@@ -1,8 +1,10 @@
 /*
  * usage: the CPU time and memory of a machine and its pods over the last hour. The module is pure.
  *
- * A record is the JSON object that docs/formats/fleet.md describes. A machine's record and those of
- * its pods have the same form.
+ * A record has `samples`, and the last one's counters `cpu_ms` and `uptime_ms`. A sample is an
+ * array of the time, the load in thousandths of a core or null, and the bytes in use. The machine's
+ * record, RUN_DIR/usage.json, adds `cores`, `memory`, the number of `running` pods, and in `pods` a
+ * record for each UUID with `name`, `started_s` and `apps`.
  */
 #ifndef FLEET_USAGE_H
 #define FLEET_USAGE_H

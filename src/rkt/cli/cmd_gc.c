@@ -1,5 +1,8 @@
 /*
  * gc: what has ended is first moved aside, and removed when it has lain there for a while.
+ *
+ * A pod that cannot be removed does not stop the others' removal. The exit status is then 254, so
+ * that the unit shows the failure.
  */
 #include "rkt/cli/cmd_pod.h"
 

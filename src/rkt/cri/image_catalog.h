@@ -4,6 +4,8 @@
  * The store has a record for each name under which something was fetched. CRI has one image for
  * each configuration, with all those names. Only root's records of layered images count, because
  * nobody has checked what members of the group say about theirs.
+ *
+ * An image's id is the digest of its configuration. may_run alone decides whether it is trusted.
  */
 #ifndef RKT_CRI_IMAGE_CATALOG_H
 #define RKT_CRI_IMAGE_CATALOG_H

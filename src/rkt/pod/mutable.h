@@ -8,6 +8,8 @@
  *   appsinfo/APP/cri-container  the part of a ContainerStatus that no other file gives
  *   vm-apps, vm-forwards        a virtual machine's sockets for apps and forwarded ports
  *   appsinfo/APP/vm-usage       the guest's last counters
+ *
+ * An app's APP-started is written only once its program has been executed.
  */
 #ifndef RKT_POD_MUTABLE_H
 #define RKT_POD_MUTABLE_H

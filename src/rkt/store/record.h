@@ -6,6 +6,9 @@
  * have signed, signer, repoDigest and untagged; store.h says what they mean. A layered image's key
  * is verified whenever its record is read. An untagged image does not get its tag back when the
  * newer image is removed.
+ *
+ * An ACI's key covers its archive, not the record. So unless root wrote the record, its manifest is
+ * compared with the archive's before the image is used.
  */
 #ifndef RKT_STORE_RECORD_H
 #define RKT_STORE_RECORD_H
