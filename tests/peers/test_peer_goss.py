@@ -6,7 +6,6 @@ import re
 import shutil
 
 import pytest
-import yaml
 from originals import original
 
 from harness import goss_cases
@@ -52,6 +51,7 @@ def test_the_integration_tests_of_goss(host, system):
     source = os.environ.get("PEER_GOSS_SOURCE") or pytest.skip("set PEER_GOSS_SOURCE to a checkout of goss-org/goss")
     shutil.copytree(pathlib.Path(source, "integration-tests/goss"), host.path("/mnt/goss"))
     host.setup = f"export OS={system}"
+    yaml = pytest.importorskip("yaml", reason="python3-yaml is not installed")
     flags = """--vars goss/vars.yaml --vars-inline '{inline: bar, overwrite: bar}'"""
     rendered = yaml.safe_load(host.output(f"{original('PEER_GOSS')} -g goss/{system}/goss.yaml {flags} render"))
     kept = {kind: entries for kind, entries in rendered.items() if kind not in ("addr", "dns", "http", "service")}
