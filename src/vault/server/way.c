@@ -440,6 +440,7 @@ static void forget_attempt(struct request *rq)
     rq->mount = NULL;
     rq->is_root = false;
     rq->then = NULL;
+    rq->seal_after = false;
     if (rq->op == OP_CREATE)
         rq->op = OP_UPDATE;
 }
@@ -458,8 +459,8 @@ static const char *advice_for(const struct request *rq, int r)
     if (r != -ENOSPC || !rq->mount || !rq->route || request_priority(rq) != WRITE_ESSENTIAL ||
         strcmp(rq->vault->conf.storage_type ?: "", "etcd") != 0)
         return "";
-    return ". etcd's quota or disk is full: delete unneeded keys outside vault's path or free the "
-           "disk, run "
+    return ". etcd's quota or disk is full: "
+           "delete unneeded keys outside vault's path or free the disk, run "
            "'etcdctl compaction --physical REVISION', 'etcdctl defrag --cluster' and 'etcdctl "
            "alarm disarm', and repeat this request. To stop all access until then, run 'vault "
            "operator seal' on the active node and stop the standbys";
