@@ -1,6 +1,7 @@
 /* lease_revoke: ends of leases: asked for, of a whole prefix, of a token, and what did not work. */
 #include "base/backoff.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_record.h"
@@ -161,6 +162,7 @@ struct sweep {
     struct slice after;  /* where the step under way has ended */
     struct slice own;    /* hash of the caller's token: it ends with the request, not before it */
     bool force, lazy, done, found_own;
+    size_t damaged; /* The number of tokens that a damaged record has kept from being handled. */
     struct err e;
 };
 
@@ -209,38 +211,60 @@ static int sweep_step(struct request *rq, void *ctx)
     return advance(s, ids);
 }
 
-static int revoke_token(struct request *rq, void *token)
+struct revocation {
+    const struct token *token;
+    unsigned attempts;
+};
+
+static int revoke_token(struct request *rq, void *ctx)
 {
-    return token_revoke(rq, token);
+    struct revocation *revocation = ctx;
+
+    /* After a conflict token_revoke only marks the token, which new children cannot prevent. */
+    rq->attempt = revocation->attempts++;
+    return token_revoke(rq, revocation->token);
 }
 
 /* Tokens that never expire have no lease, so their records are searched, past the cache. Vault
  * gives them a lease, except those of init and generate-root, which are therefore spared. */
+static int sweep_unleased(struct request *rq, struct sweep *s, struct slice hash)
+{
+    const struct view tokens = token_view(rq), records = view_sub(&tokens, "id/");
+    struct token t = {0};
+    struct slice text;
+    const int r = view_get(&records, hash, &text) ?: token_record_decode(rq->arena, text, &t);
+
+    t.id_hash = hash;
+    if (r < 0 || t.expires_ns || slice_eq_str(t.path, "auth/token/root") ||
+        !slice_starts(lease_id_of_token(rq, &t), s->prefix))
+        return r;
+    if (slice_eq(hash, s->own)) {
+        s->found_own = true;
+        return 0;
+    }
+    /* A write in the transaction that lists would conflict with every login. */
+    return vault_internal(rq->vault, revoke_token, &(struct revocation){.token = &t});
+}
+
 static int sweep_unleased_step(struct request *rq, void *ctx)
 {
     struct sweep *s = ctx;
-    const struct view tokens = token_view(rq), records = view_sub(&tokens, "id/");
+    const struct view tokens = token_view(rq);
     struct json *hashes;
     int r = view_list(&tokens, SLICE_LIT("id/"), s->from, REVOKE_STEP, &hashes);
 
     if (r < 0)
         return r;
     json_each (hash, hashes) {
-        struct token t = {0};
-        struct slice text;
-        r = view_get(&records, hash->text, &text) ?: token_record_decode(rq->arena, text, &t);
-        if (r < 0)
+        r = sweep_unleased(rq, s, hash->text);
+        if (r == ERR_MALFORMED || r == ERR_DATA_DAMAGED) {
+            cleanup_free char *key = xasprintf("sys/token/id/%.*s", SLICE_ARG(hash->text));
+            log_error("expiration", "the record of a token or of a descendant is damaged",
+                      LOG_STR("key", key));
+            s->damaged++;
+        } else if (r < 0) {
             return r;
-        t.id_hash = hash->text;
-        if (t.expires_ns || slice_eq_str(t.path, "auth/token/root") ||
-            !slice_starts(lease_id_of_token(rq, &t), s->prefix))
-            continue;
-        if (slice_eq(t.id_hash, s->own))
-            s->found_own = true;
-        else /* A write in the transaction that lists would conflict with every login. */
-            r = vault_internal(rq->vault, revoke_token, &t);
-        if (r < 0)
-            return r;
+        }
     }
     return advance(s, hashes);
 }
@@ -261,11 +285,21 @@ static int run_steps(struct vault *v, int (*step)(struct request *, void *), str
 static int sweep(struct request *rq, struct sweep *s)
 {
     const struct slice token_mount = SLICE_LIT("auth/token/"); /* Tokens of logins all expire. */
+    const bool of_tokens =
+        slice_starts(s->prefix, token_mount) || slice_starts(token_mount, s->prefix);
     int r = run_steps(rq->vault, sweep_step, s);
 
-    if (r == 0 && (slice_starts(s->prefix, token_mount) || slice_starts(token_mount, s->prefix)))
+    if (r == 0 && of_tokens)
         r = run_steps(rq->vault, sweep_unleased_step, s);
-    if (r == 0 && s->found_own)
+    if (r == 0 && s->damaged)
+        return req_fail(
+            rq, 500, "tokens skipped because of damaged records: %zu; the server's log names them",
+            s->damaged);
+    /* The caller's token may have gone with its parent. A write in the request's transaction would
+     * then conflict, and the next attempt would get 403. A counted use is such a write anyway. */
+    if (r == 0 && s->found_own && of_tokens && !rq->token->num_uses)
+        r = vault_internal(rq->vault, revoke_token, &(struct revocation){.token = rq->token});
+    else if (r == 0 && s->found_own)
         r = token_revoke(rq, rq->token);
     return fail_revoke(rq, r, &s->e);
 }

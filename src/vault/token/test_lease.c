@@ -207,6 +207,31 @@ static void prefixes_end_tokens_that_never_expire(void **state)
     assert_true(works(w, w->root));
 }
 
+static void a_prefix_may_end_the_caller_and_its_parent(void **state)
+{
+    struct world *w = *state;
+    struct slice child = new_token(w, new_token(w, w->root, "{}"), "{}");
+
+    assert_null(call(w, child, OP_UPDATE, "sys/leases/revoke-prefix/auth/token", NULL).errors);
+    assert_int_equal(keys_below(w, "sys/token/id/"), 1);
+}
+
+static int put_damaged_token(struct request *rq, void *ctx)
+{
+    return view_put(&rq->root, SLICE_LIT("sys/token/id/0"), SLICE_LIT("{"));
+}
+
+static void a_damaged_token_does_not_protect_later_ones(void **state)
+{
+    struct world *w = *state;
+    struct slice token = new_token(w, w->root, "{}");
+
+    assert_int_equal(vault_internal(&w->v, put_damaged_token, NULL), 0);
+    assert_int_equal(
+        call(w, w->root, OP_UPDATE, "sys/leases/revoke-prefix/auth/token", NULL).status, 500);
+    assert_false(works(w, token));
+}
+
 static void attempts_double_their_distance_and_give_up(void **state)
 {
     struct world *w = *state;
@@ -405,6 +430,8 @@ int main(void)
         IN_WORLD(prefixes_end_at_a_slash),
         IN_WORLD(prefixes_of_logins_end_tokens),
         IN_WORLD(prefixes_end_tokens_that_never_expire),
+        IN_WORLD(a_prefix_may_end_the_caller_and_its_parent),
+        IN_WORLD(a_damaged_token_does_not_protect_later_ones),
         IN_WORLD(attempts_double_their_distance_and_give_up),
         IN_WORLD(one_engine_that_is_down_is_no_ones_trouble),
         IN_WORLD(count_leases),
