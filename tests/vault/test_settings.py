@@ -139,6 +139,42 @@ def test_the_replication_status_can_be_disabled(new_vault):
     assert [c.read(f"sys/replication/{path}").status for path in ("status", "dr/status")] == [405, 405]
 
 
+@pytest.mark.parametrize("key, without_prefix", [("allow_audit_log_prefixing", 204), ("unsafe_allow_api_audit_creation", 400)])
+def test_guards_of_audit_devices_apply_only_to_new_ones(new_vault, key, without_prefix):
+    def enable(name, **options):
+        return v.client.write(f"sys/audit/{name}", type="file", options={"file_path": str(v.dir / name), **options})
+
+    v = new_vault().start().init_and_unseal()
+    assert enable("old", prefix="p:").status == 204
+    v.settings = f"{key} = false"
+    v.restart()
+    refusal = enable("new", prefix="p:")
+    assert refusal.status == 400 and key in refusal.errors[0] and not (v.dir / "new").exists()
+    last = (v.dir / "old").read_text().splitlines()[-1]
+    assert last.startswith("p:") and "sys/audit/new" in last
+    assert enable("new").status == without_prefix
+
+
+@pytest.mark.parametrize("settings, with_slash", [
+    ("", "read"), ("deny_slash_in_templated_path = true", "deny"), ("deny_slash_in_templated_paths = true", "deny")])
+def test_a_slash_from_a_template_can_deny(new_vault, settings, with_slash):
+    v = new_vault(settings=settings).start().init_and_unseal()
+    c = v.client
+    v.policy("p", """path "kv/*" { capabilities = ["update"] }
+                     path "kv/{{identity.entity.metadata.team}}/*" { capabilities = ["read"] }""")
+    c.must(c.write("auth/token/roles/r", allowed_entity_aliases=["me"]))
+    auth = c.must(c.write("auth/token/create/r", policies=["p"], entity_alias="me")).auth
+    for team, capability in ("a", "read"), ("a/b", with_slash):
+        c.must(c.write(f"identity/entity/id/{auth['entity_id']}", metadata={"team": team}))
+        got = c.write("sys/capabilities-self", paths=["kv/a/b/c", "kv/other"], by=auth["client_token"]).data
+        assert got == {"kv/a/b/c": [capability], "kv/other": ["update"]}
+
+
+def test_the_tokens_of_a_json_body_can_be_limited(new_vault):
+    c = new_vault(listener="max_json_token = 10").start().init_and_unseal().client
+    assert [c.write("cubbyhole/x", a=[0] * n).status for n in (5, 6)] == [204, 413]
+
+
 def test_the_log_is_in_a_file_too(new_vault):
     v = new_vault()
     v.settings = f'log_file = "{v.dir}/logs/"\nlog_rotate_max_files = 3'

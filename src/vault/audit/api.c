@@ -238,6 +238,11 @@ static int enable_device(struct request *rq)
         return req_fail(rq, 400, "path already in use");
     if (file_in_use(table, file_of(req_json(rq, "options"))))
         return req_fail(rq, 400, "file_path already in use");
+    if (rq->vault->conf.no_audit_creation)
+        return req_fail(rq, 400,
+                        "cannot enable an audit device: unsafe_allow_api_audit_creation is false");
+    if (rq->vault->conf.no_audit_prefix && json_get_str(req_json(rq, "options"), "prefix").n)
+        return req_fail(rq, 400, "cannot use a prefix: allow_audit_log_prefixing is false");
     struct json *record = new_record(rq, path, req_str(rq, "type"), req_str(rq, "description"),
                                      req_json(rq, "options"), req_bool(rq, "local"));
     struct change *c = new_change(rq, NULL, path);

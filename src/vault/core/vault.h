@@ -40,6 +40,9 @@ struct vault_conf {
     bool no_lockout;       /* names may fail to log in as often as they like */
     bool forwards;         /* As a standby it can send requests to the active node. */
     bool no_standby_reads; /* As a standby it serves no reads itself. */
+    /* These restrict only the enabling of audit devices. */
+    bool no_audit_prefix, no_audit_creation;
+    bool deny_slash;                       /* As in struct policy_subject. */
     const struct listener_conf *listeners; /* by peer.listener; NULL: nothing special */
     const struct lockout_rules *lockout;   /* by enum lockout_method; NULL: the defaults */
     const struct json *sanitized; /* the settings without secrets, for sys/config/state/sanitized */

@@ -4,6 +4,7 @@
  */
 #include "vault/identity/internal.h"
 #include "vault/core/names.h"
+#include "vault/core/vault.h"
 
 #define MERGED "identity/merged/"
 #define GROUPS_MAX                                                                                 \
@@ -320,6 +321,7 @@ int identity_subject(struct request *rq, struct slice entity_id, struct policy_s
         .entity_name = json_get_str(d->record, "name"),
         .entity_metadata = json_get(d->record, "metadata"),
         .aliases = json_get(d->record, "aliases"),
+        .deny_slash = rq->vault && rq->vault->conf.deny_slash,
     };
     r = climb(rq, d->groups, &c, &direct);
     if (r < 0 || !c.n)

@@ -69,6 +69,7 @@ static int rule_make(struct acl *acl, struct slice text, struct slice shape, str
 static int source_make(struct acl *acl, const struct policy *p, const struct policy_path *path,
                        const struct policy_subject *subject, struct source *ret)
 {
+    static const struct terms deny = {.capabilities = CAP_DENY};
     cleanup_buf struct buf text = {.max = RESOLVED_BYTES_MAX};
     cleanup_buf struct buf shape = {.max = RESOLVED_BYTES_MAX};
 
@@ -78,6 +79,9 @@ static int source_make(struct acl *acl, const struct policy *p, const struct pol
     const int r = template_resolve_rule(path, subject, &text, &shape);
     if (r < 0)
         return r == -ENOENT ? 1 : r;
+    /* Dropping the rule instead would let a wider one decide, which may grant more. */
+    if (subject && subject->deny_slash && template_adds_slash(path->text, subject))
+        ret->terms = &deny;
     const size_t slash = text.n && text.p[0] == '/';
     return rule_make(acl, slice_skip(buf_slice(&text), slash), slice_skip(buf_slice(&shape), slash),
                      ret);

@@ -45,6 +45,7 @@ struct policy_subject {
     /* [{mount_accessor, id, name, metadata, custom_metadata}] */
     const struct json *aliases;
     const struct json *groups; /* [{id, name, metadata}] */
+    bool deny_slash;           /* A rule denies its path if a template puts a '/' into it. */
 };
 
 /* Appends what the templates of p make of subject (NULL: nobody): the same bytes mean the same

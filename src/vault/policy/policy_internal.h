@@ -107,6 +107,8 @@ int template_resolve(struct slice text, const struct policy_subject *s, struct b
  * empty in a rule that does not deny; or -ENOMEM. */
 int template_resolve_rule(const struct policy_path *path, const struct policy_subject *s,
                           struct buf *to, struct buf *shape);
+/* Whether the value of any template in the text has a '/'. */
+bool template_adds_slash(struct slice text, const struct policy_subject *s);
 
 /* Whether the parameters of q are what t allows; if not, which one. */
 enum acl_reason params_check(const struct terms *t, const struct acl_query *q,

@@ -186,6 +186,19 @@ int template_resolve_rule(const struct policy_path *path, const struct policy_su
     return r == -ENOBUFS ? -ENOMEM : r;
 }
 
+bool template_adds_slash(struct slice text, const struct policy_subject *s)
+{
+    size_t end;
+
+    for (size_t i = next_brace(text, 0); i < text.n; i = next_brace(text, end + 2)) {
+        end = next_brace(text, i + 2);
+        const struct slice v = value_of(expression(text, i, end), s);
+        if (v.n && memchr(v.p, '/', v.n))
+            return true;
+    }
+    return false;
+}
+
 /* How many the policy has; they go to out unless that is NULL. */
 static size_t list_expressions(const struct policy *p, struct slice *out)
 {

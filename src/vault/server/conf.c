@@ -15,6 +15,8 @@ void server_conf_init(struct server_conf *c)
 {
     *c = (struct server_conf){.default_ttl_s = SYSTEM_TTL_S,
                               .max_ttl_s = SYSTEM_TTL_S,
+                              .audit_prefix = true,
+                              .audit_creation = true,
                               .log_file = {.age_s = LOG_FILE_AGE_S}};
     for (size_t i = 0; i < LOCKOUT_METHODS; i++)
         c->lockout[i] = lockout_defaults;
@@ -63,20 +65,6 @@ static uint64_t timeout_ns(const struct json *v, int64_t seconds)
     return ns;
 }
 
-static int refuse_guard(struct server_conf *c, const char *file, const struct conf_key *k,
-                        const struct json *v, struct err *e)
-{
-    struct field_value got = {0};
-    const char *why;
-    const bool is_bool =
-        field_convert(&c->arena, F_BOOL, (struct json *)(uintptr_t)v, &got, &why) == 0;
-
-    if (is_bool && (got.num != 0) == (k->value == V_ONLY_TRUE))
-        return 0;
-    return err_say(e, ERR_CONFIG, "%s: line %u: %s would not be enforced: remove it, and %s", file,
-                   v->line, k->name, k->advice);
-}
-
 static int take_value(struct server_conf *c, const char *file, const struct conf_key *k,
                       const struct json *v, void *target, struct err *e)
 {
@@ -95,8 +83,6 @@ static int take_value(struct server_conf *c, const char *file, const struct conf
         conf_warn(c, file, v, "has no effect here");
         return 0;
     }
-    if (k->value == V_ONLY_FALSE || k->value == V_ONLY_TRUE)
-        return refuse_guard(c, file, k, v, e);
     if (field_convert(&c->arena, as[k->value], (struct json *)(uintptr_t)v, &got, &why) < 0)
         return conf_bad(e, file, v, why + strlen("expected "));
     if (k->value == V_STR)
@@ -270,13 +256,13 @@ static const struct conf_key top_keys[] = {
     {"disable_performance_standby", V_BOOL, C(no_standby_reads)},
     {"disable_standby_reads", V_BOOL, C(no_standby_reads)},
     {"user_lockout", V_SKIP, 0},
-    {"allow_audit_log_prefixing", V_ONLY_TRUE, 0, "restrict sys/audit by policy"},
-    {"unsafe_allow_api_audit_creation", V_ONLY_TRUE, 0, "restrict sys/audit by policy"},
-    {"deny_slash_in_templated_path", V_ONLY_FALSE, 0, "use only IDs in policy templates"},
-    {"deny_slash_in_templated_paths", V_ONLY_FALSE, 0, "use only IDs in policy templates"},
-    {"entropy", V_ONLY_FALSE, 0, "feed the kernel's random number generator instead"},
-    {"hsm", V_ONLY_FALSE, 0, "use a seal block"},
-    {"kms", V_ONLY_FALSE, 0, "use a seal block"},
+    {"allow_audit_log_prefixing", V_BOOL, C(audit_prefix)},
+    {"unsafe_allow_api_audit_creation", V_BOOL, C(audit_creation)},
+    {"deny_slash_in_templated_path", V_BOOL, C(deny_slash)},
+    {"deny_slash_in_templated_paths", V_BOOL, C(deny_slash)},
+    {"entropy", V_WARN, 0},
+    {"hsm", V_WARN, 0},
+    {"kms", V_WARN, 0},
     {"administrative_namespace_path", V_WARN, 0},
     {"cloud", V_WARN, 0},
     {"cluster_cipher_suites", V_WARN, 0},
@@ -318,6 +304,7 @@ int server_conf_parse(struct server_conf *c, const char *name, struct slice text
 
     if (r < 0)
         return err_wrap(e, r, "%s", name);
+    c->wants_hsm |= json_get(tree, "hsm") || json_get(tree, "kms");
     r = conf_take_keys(c, name, top_keys, tree, c, e);
     json_each (v, tree) {
         if (r == 0 && (slice_eq_str(v->key, "storage") || slice_eq_str(v->key, "backend")))
@@ -536,6 +523,11 @@ int server_conf_check(struct server_conf *c, struct err *e)
                        "log_rotate_bytes and log_rotate_duration must not be below zero");
     if (c->reported_version && !is_version(c->reported_version))
         return err_set(e, ERR_CONFIG, "reported_version must be a version such as \"1.14.2\"");
+    if (c->wants_hsm && !c->seal.type && !c->disabled_seal.type)
+        conf_unserved(
+            c,
+            json_fmt(&c->arena,
+                     "the blocks hsm and kms are not supported: use a seal block or key shares"));
     int r = conf_storage_check(c, e);
     if (r == 0)
         r = conf_tpm_check(c, e);

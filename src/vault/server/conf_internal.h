@@ -14,16 +14,12 @@ enum conf_value {
     V_SIZE,
     V_SKIP, /* read elsewhere, or of no interest */
     V_WARN, /* upstream's, without effect here, and it neither guards nor limits */
-    /* A guard of upstream's that is missing here. Only the value that turns it off is accepted. */
-    V_ONLY_FALSE, /* 0 and "" count as false. */
-    V_ONLY_TRUE,
 };
 
 struct conf_key {
     const char *name;
     enum conf_value value;
-    size_t offset;      /* in the target */
-    const char *advice; /* For V_ONLY_FALSE and V_ONLY_TRUE: what to do without the guard. */
+    size_t offset; /* in the target */
 };
 
 /* "FILE: line 3: KEY: expected ...": ERR_CONFIG. */

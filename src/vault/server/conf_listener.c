@@ -50,8 +50,8 @@ static const struct conf_key keys[] = {
     {"proxy_protocol_behavior", V_SKIP, 0},
     {"proxy_protocol_authorized_addrs", V_SKIP, 0},
     {"require_request_header", V_WARN, 0}, /* Only the agent and the proxy obey it, in Vault too. */
-    {"max_json_token", V_ONLY_FALSE, 0, "set max_request_size"},
-    {"x_forwarded_for_client_cert_header", V_ONLY_FALSE, 0, "let the proxy pass TLS through"},
+    {"max_json_token", V_SIZE, L(json_tokens_max)},
+    {"x_forwarded_for_client_cert_header", V_STR, L(cert_header)},
     {"agent_api", V_WARN, 0},
     {"cors_allowed_headers", V_WARN, 0},
     {"cors_allowed_origins", V_WARN, 0},
@@ -353,6 +353,9 @@ static int take_rest(struct server_conf *c, const char *file, const struct json 
     if (r == 0 && json_get_str(kind, "chroot_namespace").n)
         r = conf_bad(e, file, json_get(kind, "chroot_namespace"),
                      "none: there are no namespaces, so the listener would serve everything");
+    if (l->cert_header && *l->cert_header)
+        conf_warn(c, file, json_get(kind, "x_forwarded_for_client_cert_header"),
+                  "is not supported: a request with that header cannot log in by certificate");
     if (r == 0 && proxies)
         r = take_networks(c, file, proxies, &l->proxies, e);
     if (r == 0)

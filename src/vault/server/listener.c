@@ -68,11 +68,25 @@ enum io_proxied listener_proxied(const struct listener_conf *l, const char *addr
     return l->proxied_or_close ? IO_REFUSED : IO_DIRECT;
 }
 
+/* Counts keys, scalars, brackets and braces. The parser limits the depth. */
+static int64_t count_json_tokens(const struct json *v)
+{
+    int64_t n = v->kind == JSON_OBJ || v->kind == JSON_ARR ? 2 : 1;
+
+    json_each (child, v)
+        n += (v->kind == JSON_OBJ) + count_json_tokens(child);
+    return n;
+}
+
 int listener_check_sizes(const struct listener_conf *l, struct request *rq)
 {
     if (l->body_max > 0 && rq->http->body.n > (uint64_t)l->body_max)
         return req_fail(rq, 413, "request body is larger than max_request_size, %" PRId64 " bytes",
                         l->body_max);
+    if (l->json_tokens_max > 0 && rq->http->body.n && rq->data &&
+        count_json_tokens(rq->data) > l->json_tokens_max)
+        return req_fail(rq, 413, "JSON input has more tokens than max_json_token, %" PRId64,
+                        l->json_tokens_max);
     if (l->token_max > 0 && rq->token_id.n > (uint64_t)l->token_max)
         return req_fail(rq, 400,
                         "authentication token exceeds maximum allowed header size of %" PRId64
@@ -97,6 +111,11 @@ int listener_client(const struct listener_conf *l, struct request *rq, struct pe
 {
     struct slice hop = SLICE_EMPTY;
 
+    /* The connection's certificate is the proxy's, and its clients must not log in with it. */
+    if (l->cert_header && http_header_get(rq->http, l->cert_header).p) {
+        peer->cert_der = peer->cert_chain = SLICE_EMPTY;
+        peer->cert_serial[0] = 0;
+    }
     if (!l->proxies)
         return 0;
     size_t n = hops(rq->http, SIZE_MAX, &hop);

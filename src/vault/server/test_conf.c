@@ -285,22 +285,34 @@ static void a_guard_is_taken_or_refused(void **state)
     assert_int_equal(parse("audit \"file\" \"log\" { options { file_path = \"x\" } }"), ERR_CONFIG);
 }
 
-static void a_missing_guard_is_refused_unless_it_is_off(void **state)
+static void an_hsm_stops_only_new_storage(void **state)
 {
-    static const char *const cases[][2] = {
-        {"deny_slash_in_templated_paths = true", "deny_slash_in_templated_paths = \"false\""},
-        {"allow_audit_log_prefixing = false", "allow_audit_log_prefixing = true"},
-        {"hsm \"pkcs11\" {}", "license_path = \"x\""},
-        {LISTENER("max_json_token = 500"), LISTENER("max_json_token = 0")},
-        {LISTENER("x_forwarded_for_client_cert_header = \"X-Cert\""),
-         LISTENER("x_forwarded_for_client_cert_header = \"\"")},
-    };
+    static const struct {
+        const char *text;
+        bool stops;
+    } cases[] = {
+        {"hsm \"pkcs11\" {}", true}, {"kms \"awskms\" {}", true}, {"entropy \"seal\" {}", false}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        assert_int_equal(parse(cases[i][0]), ERR_CONFIG);
-        assert_non_null(strstr(err.msg, "would not be enforced"));
-        assert_int_equal(parse(cases[i][1]), 0);
-        assert_null(strstr(warning(0), "unknown key"));
+        assert_int_equal(parse("storage \"inmem\" {}\nlistener \"tcp\" { tls_disable = true }"), 0);
+        assert_int_equal(server_conf_parse(&conf, "more.hcl", slice_str(cases[i].text), &err), 0);
+        assert_int_equal(server_conf_check(&conf, &err), 0);
+        assert_non_null(strstr(warning(0), "has no effect"));
+        assert_int_equal(conf.unserved != NULL, cases[i].stops);
+    }
+}
+
+static void clients_do_not_get_the_certificate_of_their_proxy(void **state)
+{
+    struct http_request http = {.headers = {{slice_str("x-cert"), slice_str("client")}}};
+    struct request rq = {.http = &http};
+    struct peer peer = {.cert_der = slice_str("proxy")};
+
+    assert_int_equal(parse(LISTENER("x_forwarded_for_client_cert_header = \"X-Cert\"")), 0);
+    assert_non_null(strstr(warning(0), "cannot log in by certificate"));
+    for (; http.nheaders < 2; http.nheaders++) {
+        assert_int_equal(listener_client(&conf.listeners[0], &rq, &peer), 0);
+        assert_true(slice_eq_str(peer.cert_der, http.nheaders ? "" : "proxy"));
     }
 }
 
@@ -432,7 +444,8 @@ int main(void)
         cmocka_unit_test(what_connections_begin_with_is_taken),
         cmocka_unit_test(what_has_no_effect_is_warned_of),
         cmocka_unit_test(a_guard_is_taken_or_refused),
-        cmocka_unit_test(a_missing_guard_is_refused_unless_it_is_off),
+        cmocka_unit_test(an_hsm_stops_only_new_storage),
+        cmocka_unit_test(clients_do_not_get_the_certificate_of_their_proxy),
         cmocka_unit_test(what_must_be_there_is_asked_for),
         cmocka_unit_test(what_is_said_of_one_method_goes_before_all),
         cmocka_unit_test(a_log_file_without_name_or_age_is_as_if_unsaid),
