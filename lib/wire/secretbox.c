@@ -21,10 +21,13 @@ struct slice secretbox_member(struct arena *a, const struct json *obj, const cha
 
     if (!digits || !bytes)
         return SLICE_EMPTY;
-    for (size_t i = 0; i < text.n; i++)
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] == '-' || text.p[i] == '_')
+            return SLICE_EMPTY;
         if (text.p[i] != '\r' && text.p[i] != '\n')
             digits[n++] = text.p[i];
-    if (base64_decode_any(slice_of(digits, n), bytes, &n) < 0)
+    }
+    if (n % 4 != 0 || base64_decode_any(slice_of(digits, n), bytes, &n) < 0)
         return SLICE_EMPTY;
     return slice_of(bytes, n);
 }

@@ -12,7 +12,7 @@
 #define SECRETBOX_KEY_BYTES  32
 
 /* Decodes a member of obj, which may be NULL, into the arena. As in Go, line ends are skipped. The
- * result is empty unless the member is base64 and fits. */
+ * result is empty unless the member is standard, padded base64 and fits. */
 struct slice secretbox_member(struct arena *a, const struct json *obj, const char *name);
 /* Decrypts into the arena, which the caller wipes. Returns 0, ERR_CONFIG if the key does not open
  * the value, or ERR_MALFORMED if that has another form or does not fit. */

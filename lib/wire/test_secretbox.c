@@ -24,6 +24,8 @@ static void only_the_right_form_and_key_open(void **state)
         {SEALED("v2", BOX, NONCE), ERR_MALFORMED},
         {SEALED("v1", "AAAA", NONCE), ERR_MALFORMED},
         {SEALED("v1", BOX, "AAAA"), ERR_MALFORMED},
+        {SEALED("v1", "rAaxo-COVzlVa6AjWA6f965X", NONCE), ERR_MALFORMED},
+        {SEALED("v1", BOX "AA", NONCE), ERR_MALFORMED},
         {"[]", ERR_MALFORMED},
     };
     struct arena a;
