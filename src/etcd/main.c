@@ -703,5 +703,7 @@ int main(int argc, char **argv)
         log_fatal("etcdmain", "failed to start etcd", LOG_STR("error", e.msg));
     if (!loop_error)
         daemon_close(&d);
+    if (d.told_to_end)
+        unit_status_end_unready(&d.status);
     return r < 0 ? err_exit(r) : 0;
 }

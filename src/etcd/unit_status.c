@@ -1,5 +1,7 @@
 #include "etcd/unit_status.h"
 
+#include <signal.h>
+
 #include "base/notify.h"
 
 #define UPDATE_MS 1000
@@ -46,4 +48,12 @@ void unit_status_stopping(struct unit_status *u)
 void unit_status_deinit(struct unit_status *u)
 {
     free(take_ptr(&u->sent));
+}
+
+void unit_status_end_unready(const struct unit_status *u)
+{
+    const char *main_pid = getenv("SYSTEMD_EXEC_PID");
+
+    if (!u->ready && getenv("NOTIFY_SOCKET") && main_pid && strtol(main_pid, NULL, 10) == getpid())
+        (void)raise(SIGTERM);
 }

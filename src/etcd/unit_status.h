@@ -20,5 +20,9 @@ void unit_status_start(struct unit_status *u, uv_loop_t *loop, const struct serv
 void unit_status_ready(struct unit_status *u);
 void unit_status_stopping(struct unit_status *u);
 void unit_status_deinit(struct unit_status *u);
+/* Call it last after a stop by a signal. If systemd still waits for this process to be ready, the
+ * process dies of SIGTERM. The unit takes exit status 0 for a removed member, and would not start
+ * it again after a time-out. */
+void unit_status_end_unready(const struct unit_status *u);
 
 #endif

@@ -64,3 +64,14 @@ def test_systemd_does_not_restart_a_removed_member():
         b.until(stopped)
         b.sh("systemctl start stead-etcd", status=None)
         b.until(stopped)
+
+
+def test_systemd_restarts_a_member_that_is_ended_before_it_is_ready():
+    with Machines() as machines:
+        a = machines.boot("a", servers=False)
+        a.sh("cat >/etc/stead/etcd.yaml; systemctl start --no-block stead-etcd", stdin="\n".join([
+            "name: a", "listen-peer-urls: http://127.0.0.1:2380", "initial-advertise-peer-urls: http://127.0.0.1:2380",
+            "initial-cluster: a=http://127.0.0.1:2380,absent=http://127.0.0.2:2380"]))
+        a.until("systemctl show -P StatusText stead-etcd | grep 'waiting for a leader'")
+        a.sh("systemctl kill stead-etcd")  # A time-out of the start sends the same signal.
+        a.until("systemctl show -P NRestarts stead-etcd | grep -x 1")
