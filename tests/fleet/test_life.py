@@ -89,6 +89,7 @@ def test_a_worker_cannot_write_stub_zones_even_in_an_upgraded_fleet(world):
         systemctl restart stead-fleet""")
     world.w.until(f"(stead etcdctl del {dns}/stub/test/ns 2>&1 || true) | grep 'permission denied'")
     world.w.sh(f"stead etcdctl del {dns}/ns/none && stead etcdctl del {dns}/stub0 && stead etcdctl get --prefix /skydns/local/")
+    assert "permission denied" in refusal(world.w, f"stead etcdctl del --prefix {dns}/")
     wait_ready(world.a)
 
 
