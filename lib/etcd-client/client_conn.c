@@ -1,8 +1,8 @@
 #include "etcd-client/client_internal.h"
 
 #include "base/clock.h"
+#include "io/lookup.h"
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -157,18 +157,16 @@ static int dial_unix(const char *path, int *ret_fd, struct err *e)
 
 int client_dial(const struct endpoint *ep, uint64_t deadline_ns, int *ret_fd, struct err *e)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *list;
+    cleanup_addrinfo struct addrinfo *list = NULL;
 
     if (ep->path)
         return dial_unix(ep->path, ret_fd, e);
-    int r = getaddrinfo(ep->host, ep->port, &hints, &list);
+    int r = lookup(ep->host, ep->port, SOCK_STREAM, deadline_ns, &list);
     if (r != 0)
-        return err_set(e, ERR_UNAVAILABLE, "dial tcp: lookup %s: %s", ep->host, gai_strerror(r));
+        return err_set(e, ERR_UNAVAILABLE, "dial tcp: lookup %s: %s", ep->host, lookup_error(r));
     r = -ENOENT;
     for (const struct addrinfo *a = list; a && r < 0; a = a->ai_next)
         r = connect_address(a, deadline_ns, ret_fd);
-    freeaddrinfo(list);
     if (r < 0)
         return err_set(e, ERR_UNAVAILABLE, "dial tcp %s: connect: %s", ep->authority,
                        r == -ECONNREFUSED ? "connection refused" : err_text(r));

@@ -42,8 +42,8 @@ void http_conn_close(struct http_conn *c)
     c->state = CLIENT_CLOSED;
     http_conn_unkeep(c);
     tls_conn_free(take_ptr(&c->tls));
-    if (c->addrs)
-        uv_freeaddrinfo(take_ptr(&c->addrs));
+    lookup_cancel(take_ptr(&c->lookup));
+    addrinfo_freep(&c->addrs);
     if (!uv_is_closing((uv_handle_t *)&c->tcp))
         uv_close((uv_handle_t *)&c->tcp, http_conn_on_closed);
 }

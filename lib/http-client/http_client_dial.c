@@ -1,8 +1,6 @@
 /*
  * How a connection comes to stand: its name is looked up, and its addresses are tried in turn.
  */
-#include <netdb.h>
-
 #include "http-client/http_client_internal.h"
 
 #define OUTPUT_MAX (1024u * 1024 * 1024) /* what callers give as one body */
@@ -58,37 +56,18 @@ static void try_address(struct http_conn *c)
         connect_failed(c, r);
 }
 
-static void on_lookup(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+static void on_lookup(void *ctx, struct addrinfo *found, const char *error)
 {
-    struct http_conn *c = container_of(req, struct http_conn, lookup);
+    struct http_conn *c = ctx;
 
-    c->pending--;
-    if (c->state == CLIENT_CLOSED) {
-        uv_freeaddrinfo(list);
-        http_conn_release(c);
-        return;
-    }
-    if (status < 0) {
+    c->lookup = NULL;
+    if (!found) {
         cleanup_free char *what = xasprintf("look up '%s'", c->host);
-        http_conn_fail_uv(c, what, status);
+        http_conn_fail(c, ERR_UNAVAILABLE, what, error);
         return;
     }
-    c->addrs = c->addr = list;
+    c->addrs = c->addr = found;
     try_address(c);
-}
-
-static void look_up(struct http_conn *c)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    char port[8];
-
-    snprintf(port, sizeof port, "%u", c->port);
-    c->pending++;
-    int r = uv_getaddrinfo(c->client->conf.loop, &c->lookup, on_lookup, c->host, port, &hints);
-    if (r < 0) {
-        c->pending--;
-        http_conn_fail_uv(c, "look up a name", r);
-    }
 }
 
 static struct http_conn *conn_new(struct http_call *call)
@@ -155,5 +134,5 @@ void http_conn_open(struct http_call *call)
              uv_ip6_addr(c->host, c->port, (struct sockaddr_in6 *)&c->numeric) == 0)
         try_address(c);
     else
-        look_up(c);
+        c->lookup = lookup_start(c->client->conf.loop, c->host, c->port, on_lookup, c);
 }

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/list.h"
 #include "http-client/http_client.h"
+#include "io/lookup.h"
 #include "io/tls.h"
 #include "io/unix_socket.h"
 #include "wire/http/http_url.h"
@@ -64,7 +65,7 @@ struct http_conn {
     bool is_unix;
     bool is_tls, used; /* used: by an earlier call */
 
-    uv_getaddrinfo_t lookup;
+    struct lookup *lookup;
     struct addrinfo *addrs, *addr; /* all, and the one that is tried */
     struct sockaddr_storage numeric;
     uv_connect_t connect;

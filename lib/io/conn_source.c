@@ -3,8 +3,7 @@
  * each other (upstream: listener_tls.go, checkCertSAN): from an address it names, or one that a
  * name of it leads to. Names are looked up on other threads; meanwhile the connection waits, alone.
  */
-#include <netdb.h>
-
+#include "io/lookup.h"
 #include "io/reverse.h"
 #include "io/server_internal.h"
 
@@ -21,7 +20,6 @@ struct source_check {
     struct reverse_names found; /* The names of addr. */
     uv_getnameinfo_t first;
     uv_work_t reverse;
-    uv_getaddrinfo_t forward;
 };
 
 /* An IPv4 address that came to a socket of both families. */
@@ -99,12 +97,12 @@ static bool leads_to(const struct addrinfo *list, const char *addr)
 
 static void look_up_next(struct source_check *s);
 
-static void on_forward(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+static void on_forward(void *ctx, struct addrinfo *found, const char *error)
 {
-    struct source_check *s = container_of(req, struct source_check, forward);
-    bool good = status == 0 && leads_to(list, s->addr);
+    struct source_check *s = ctx;
+    bool good = leads_to(found, s->addr);
 
-    uv_freeaddrinfo(list);
+    uv_freeaddrinfo(found);
     if (good)
         end(s, true);
     else
@@ -113,13 +111,12 @@ static void on_forward(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
 
 static void look_up_next(struct source_check *s)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-
     while (s->conn && s->next < NAMES_MAX && s->names[s->next]) {
         const char *name = s->names[s->next++];
-        if (*name != '*' &&
-            uv_getaddrinfo(s->server->conf.loop, &s->forward, on_forward, name, NULL, &hints) == 0)
+        if (*name != '*') {
+            lookup_start(s->server->conf.loop, name, 0, on_forward, s);
             return;
+        }
     }
     end(s, false);
 }

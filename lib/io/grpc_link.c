@@ -1,8 +1,7 @@
 #include "io/grpc_link.h"
 
-#include <netdb.h>
-
 #include "base/clock.h"
+#include "io/lookup.h"
 #include "io/tls.h"
 
 #define DIAL_NS     (2 * NS_PER_S) /* from connecting to the server's first frame: etcdctl's */
@@ -16,11 +15,10 @@ struct link_conn {
     struct grpc_link *link;
     struct list node;
     const struct grpc_endpoint *to;
-    uv_getaddrinfo_t lookup;
+    struct lookup *lookup;
     uv_connect_t connect;
     uv_write_t write;
     uv_tcp_t tcp;
-    unsigned pending;    /* callbacks that are sure to come */
     bool more_addresses; /* its host has some that were not tried */
     bool ready, closed;  /* ready: the server has spoken */
     uint64_t until_ns;   /* while it dials or drains; else UINT64_MAX */
@@ -62,20 +60,6 @@ static void link_release(struct grpc_link *l)
     free(l);
 }
 
-static void conn_release(struct link_conn *c)
-{
-    struct grpc_link *l = c->link;
-
-    if (--c->pending)
-        return;
-    list_del(&c->node);
-    if (c->tls)
-        tls_conn_free(c->tls);
-    buf_deinit(&c->writing);
-    free(c);
-    link_release(l);
-}
-
 static void on_conn_closed(uv_handle_t *h)
 {
     struct link_conn *c = h->data;
@@ -84,7 +68,11 @@ static void on_conn_closed(uv_handle_t *h)
     grpc_client_free(take_ptr(&c->grpc), c->why);
     if (!l->closed && (c->ready || !c->more_addresses))
         l->conf.on_change(l->conf.ctx, c->to, c->why);
-    conn_release(c);
+    list_del(&c->node);
+    tls_conn_free(c->tls);
+    buf_deinit(&c->writing);
+    free(c);
+    link_release(l);
 }
 
 /* Goes to the next endpoint that is not vacant. Returns whether a new round has begun. */
@@ -121,6 +109,7 @@ static void conn_close(struct link_conn *c, const char *why)
     if (c->closed)
         return;
     c->closed = true;
+    lookup_cancel(take_ptr(&c->lookup));
     retire(c, why);
     uv_close((uv_handle_t *)&c->tcp, on_conn_closed);
 }
@@ -265,52 +254,46 @@ static void connect_to_path(struct link_conn *c)
         close(fd);
     c->until_ns = now_ns(c->link) + DIAL_NS;
     begin_grpc(c, r);
-    conn_release(c); /* There is no lookup to wait for. */
 }
 
-static void on_lookup(uv_getaddrinfo_t *req, int status, struct addrinfo *list)
+static void on_lookup(void *ctx, struct addrinfo *found, const char *error)
 {
-    struct link_conn *c = container_of(req, struct link_conn, lookup);
-    const struct addrinfo *a = list;
+    struct link_conn *c = ctx;
+    const struct addrinfo *a = found;
 
-    if (status == 0 && !c->closed) {
-        for (size_t i = 0; i < c->link->address && a->ai_next; i++)
-            a = a->ai_next;
-        c->until_ns = now_ns(c->link) + DIAL_NS;
-        c->more_addresses = a->ai_next != NULL;
-        status = uv_tcp_connect(&c->connect, &c->tcp, a->ai_addr, on_connect);
+    c->lookup = NULL;
+    if (!found) {
+        conn_close(c, error);
+        return;
     }
-    if (status < 0)
-        conn_close(c, uv_strerror(status));
-    uv_freeaddrinfo(list);
-    conn_release(c);
+    for (size_t i = 0; i < c->link->address && a->ai_next; i++)
+        a = a->ai_next;
+    c->until_ns = now_ns(c->link) + DIAL_NS;
+    c->more_addresses = a->ai_next != NULL;
+    const int r = uv_tcp_connect(&c->connect, &c->tcp, a->ai_addr, on_connect);
+    if (r < 0)
+        conn_close(c, uv_strerror(r));
+    uv_freeaddrinfo(found);
 }
 
 static void on_dial(uv_timer_t *t)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct grpc_link *l = t->data;
     struct link_conn *c = xcalloc(1, sizeof *c);
-    char port[8];
 
     c->link = l;
     c->to = &l->conf.endpoints[l->at];
     c->until_ns = UINT64_MAX;        /* the resolver has its own patience */
-    c->pending = 2;                  /* the look-up and the socket's end */
     buf_init(&c->writing, SIZE_MAX); /* one flush, which http2 bounds */
     uv_tcp_init(l->conf.loop, &c->tcp);
     c->tcp.data = c;
     list_add_tail(&l->conns, &c->node);
     l->present = c;
     l->pending++;
-    if (c->to->path[0]) {
+    if (c->to->path[0])
         connect_to_path(c);
-        return;
-    }
-    snprintf(port, sizeof port, "%u", c->to->port);
-    int r = uv_getaddrinfo(l->conf.loop, &c->lookup, on_lookup, c->to->host, port, &hints);
-    if (r < 0)
-        on_lookup(&c->lookup, r, NULL);
+    else
+        c->lookup = lookup_start(l->conf.loop, c->to->host, c->to->port, on_lookup, c);
 }
 
 static void on_tick(uv_timer_t *t)

@@ -2,9 +2,9 @@
 
 #include <fcntl.h>
 #include <malloc.h>
-#include <netdb.h>
 #include <signal.h>
 
+#include "io/lookup.h"
 #include "io/server_internal.h"
 
 #define BACKLOG     1024
@@ -202,21 +202,15 @@ static void listener_close(struct listener *l)
 /* The address to bind: IPv4 first where a name has both, as Go's net.Listen does. */
 static int resolve(const char *host, uint16_t port, struct sockaddr_storage *ret, struct err *e)
 {
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE}, *list, *best;
-    char service[8];
+    cleanup_addrinfo struct addrinfo *list = NULL;
 
     if (host[0] == 0) /* all addresses of both families */
         return uv_ip6_addr("::", port, (struct sockaddr_in6 *)ret);
-    snprintf(service, sizeof service, "%u", (unsigned)port);
-    int r = getaddrinfo(host, service, &hints, &list);
+    int r = lookup_untimed(host, port, AF_UNSPEC, &list);
     if (r != 0)
-        return err_set(e, ERR_CONFIG, "listen on '%s': %s", host, gai_strerror(r));
-    best = list;
-    for (struct addrinfo *a = list; a; a = a->ai_next)
-        if (a->ai_family == AF_INET && best->ai_family != AF_INET)
-            best = a;
+        return err_set(e, ERR_CONFIG, "listen on '%s': %s", host, lookup_error(r));
+    const struct addrinfo *best = addrinfo_prefer_ipv4(list);
     memcpy(ret, best->ai_addr, best->ai_addrlen);
-    freeaddrinfo(list);
     return 0;
 }
 

@@ -3,6 +3,7 @@
 #include <signal.h>
 
 #include "base/log.h"
+#include "io/lookup.h"
 #include "io/server_internal.h"
 
 #define DIAL_MS     5000 /* for one address: three lost SYNs */
@@ -38,14 +39,14 @@ struct pair {
     struct tcp_proxy *proxy;
     struct list link;
     struct side client, server;
-    unsigned holds; /* handles not yet closed, and a lookup or check under way */
+    unsigned holds; /* handles not yet closed, and a check under way */
     bool closing, server_open;
     /* Until it is connected. */
     uint64_t tried; /* a bit for each endpoint */
     size_t endpoint;
-    uv_getaddrinfo_t lookup;
+    struct lookup *lookup;
     struct addrinfo *addresses, *address; /* of the endpoint; the next to try */
-    int failure;                          /* of the last one */
+    const char *failure;                  /* of the last one */
     uv_connect_t connect;
     struct tcp_proxy_check check;
     uv_timer_t timer;
@@ -82,6 +83,7 @@ static void pair_close(struct pair *c)
     if (c->closing)
         return;
     c->closing = true;
+    lookup_cancel(take_ptr(&c->lookup));
     list_del(&c->link);
     uv_close((uv_handle_t *)&c->timer, on_timer_closed);
     uv_close((uv_handle_t *)&c->client.tcp, on_side_closed);
@@ -182,7 +184,7 @@ static void on_attempt_closed(uv_handle_t *h)
 
 static void attempt_failed(struct pair *c, int code)
 {
-    c->failure = code;
+    c->failure = uv_strerror(code);
     c->server_open = false;
     uv_timer_stop(&c->timer);
     uv_close((uv_handle_t *)&c->server.tcp, on_attempt_closed);
@@ -233,7 +235,7 @@ static void endpoint_failed(struct pair *c)
 
     if (!p->passed_until_ns[c->endpoint])
         log_warn("tcpproxy", "an endpoint cannot be reached", LOG_STR("host", a->host),
-                 LOG_U64("port", a->port), LOG_STR("error", uv_strerror(c->failure)));
+                 LOG_U64("port", a->port), LOG_STR("error", c->failure));
     p->passed_until_ns[c->endpoint] = uv_now(p->loop) * NS_PER_MS + p->conf->retry_ns;
     try_endpoint(c);
 }
@@ -255,16 +257,15 @@ static void try_address(struct pair *c)
         attempt_failed(c, r);
 }
 
-static void on_looked_up(uv_getaddrinfo_t *req, int status, struct addrinfo *addresses)
+static void on_looked_up(void *ctx, struct addrinfo *found, const char *error)
 {
-    struct pair *c = container_of(req, struct pair, lookup);
+    struct pair *c = ctx;
 
+    c->lookup = NULL;
     uv_freeaddrinfo(c->addresses);
-    c->addresses = c->address = addresses;
-    c->failure = status;
-    if (!c->closing)
-        try_address(c);
-    release(c);
+    c->addresses = c->address = found;
+    c->failure = error;
+    try_address(c);
 }
 
 /* The next in turn that c has not tried, if possible one that is not passed over. */
@@ -287,20 +288,13 @@ static bool choose_endpoint(struct pair *c)
 
 static void try_endpoint(struct pair *c)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    char port[8];
-
     if (!choose_endpoint(c)) {
         pair_close(c);
         return;
     }
     const struct tcp_address *a = &c->proxy->conf->endpoints[c->endpoint];
     c->check.to = *a;
-    snprintf(port, sizeof port, "%u", a->port);
-    if (uv_getaddrinfo(c->proxy->loop, &c->lookup, on_looked_up, a->host, port, &hints) == 0)
-        c->holds++;
-    else
-        pair_close(c);
+    c->lookup = lookup_start(c->proxy->loop, a->host, a->port, on_looked_up, c);
 }
 
 /* --- listening --- */

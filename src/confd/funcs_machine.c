@@ -1,10 +1,10 @@
 /* What templates ask this machine and the network for. */
 #include "confd/funcs.h"
 
-#include <netdb.h>
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "io/lookup.h"
 #include "io/srv.h"
 #include "net/ip.h"
 #include "template/gotime.h"
@@ -71,26 +71,23 @@ static struct slice address_text(struct arena *a, const struct sockaddr *sa)
 }
 
 /* The addresses of a name in order, or none if it has none. A lookup that fails is an error. */
-static int lookup(struct template_call *c, int family)
+static int addresses_of(struct template_call *c, int family)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = family};
     struct value_list *l = value_list_new(c->arena, "string", ADDRESSES_MAX);
     const char *name = text(c, 0);
-    struct addrinfo *found = NULL;
+    cleanup_addrinfo struct addrinfo *found = NULL;
 
     if (!l || !name)
         return -ENOBUFS;
     l->n = 0;
-    const int code = getaddrinfo(name, NULL, &hints, &found);
-    if (code && code != EAI_NONAME && code != EAI_NODATA && code != EAI_ADDRFAMILY)
+    const int code = lookup_untimed(name, 0, family, &found);
+    if (code < 0 && code != -EHOSTUNREACH)
         return template_fail(c, ERR_UNAVAILABLE, "lookup %v: %v", c->args[0],
-                             template_words(gai_strerror(code)));
+                             template_words(lookup_error(code)));
     for (const struct addrinfo *at = found; at && l->n < ADDRESSES_MAX; at = at->ai_next) {
         l->items[l->n] = value_str(address_text(c->arena, at->ai_addr));
         l->n += l->items[l->n].s.p != NULL;
     }
-    if (found)
-        freeaddrinfo(found);
     qsort(l->items, l->n, sizeof *l->items, by_text);
     c->ret = value_of_list(l);
     return 0;
@@ -98,17 +95,17 @@ static int lookup(struct template_call *c, int family)
 
 static int call_lookup_ip(struct template_call *c)
 {
-    return lookup(c, AF_UNSPEC);
+    return addresses_of(c, AF_UNSPEC);
 }
 
 static int call_lookup_ipv4(struct template_call *c)
 {
-    return lookup(c, AF_INET);
+    return addresses_of(c, AF_INET);
 }
 
 static int call_lookup_ipv6(struct template_call *c)
 {
-    return lookup(c, AF_INET6);
+    return addresses_of(c, AF_INET6);
 }
 
 /*

@@ -3,8 +3,8 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <ifaddrs.h>
-#include <netdb.h>
 
+#include "io/lookup.h"
 #include "net/ip.h"
 
 /* No route but the default one leads to this address of RFC 5737. */
@@ -106,17 +106,15 @@ int host_check_port(const char *address, unsigned port, struct err *e)
 
 int host_resolve(struct fleet *f, const char *name, const char **ret, struct err *e)
 {
-    const struct addrinfo hints = {.ai_family = AF_INET, .ai_socktype = SOCK_STREAM};
-    struct addrinfo *list;
+    cleanup_addrinfo struct addrinfo *list = NULL;
 
     if (strpbrk(name, ":/"))
         return err_say(
             e, ERR_USAGE,
             "give the server's IPv4 address or host name alone, without a scheme or a port");
-    const int r = getaddrinfo(name, NULL, &hints, &list);
+    const int r = lookup_untimed(name, 0, AF_INET, &list);
     if (r != 0)
-        return err_say(e, ERR_USAGE, "look up %s: %s", name, gai_strerror(r));
+        return err_say(e, ERR_USAGE, "look up %s: %s", name, lookup_error(r));
     *ret = address_text(f, list->ai_addr);
-    freeaddrinfo(list);
     return 0;
 }

@@ -2,10 +2,9 @@
  * which names are those of one machine. */
 #include "etcd/server/server_internal.h"
 
-#include <netdb.h>
-
 #include "base/log.h"
 #include "etcd/cluster/cluster_srv.h"
+#include "io/lookup.h"
 #include "io/srv.h"
 
 #define TARGETS_BYTES_MAX (1u << 17) /* names of 255 bytes in all records of two answers */
@@ -43,12 +42,9 @@ static void ask(const struct etcd_conf *c, bool tls, struct finding *f)
 
 static int resolve(const char *host, uint16_t port, struct addrinfo **ret, struct err *e)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    char service[8];
+    int r = lookup_untimed(host, port, AF_UNSPEC, ret);
 
-    snprintf(service, sizeof service, "%u", port);
-    int r = getaddrinfo(host, service, &hints, ret);
-    return r == 0 ? 0 : err_set(e, ERR_UNAVAILABLE, "lookup '%s': %s", host, gai_strerror(r));
+    return r == 0 ? 0 : err_set(e, ERR_UNAVAILABLE, "lookup '%s': %s", host, lookup_error(r));
 }
 
 static bool share_address(const struct addrinfo *a, const struct addrinfo *b)
@@ -63,18 +59,14 @@ static bool share_address(const struct addrinfo *a, const struct addrinfo *b)
 
 static bool url_alike(const char *a, const char *b)
 {
-    struct addrinfo *here = NULL, *there = NULL;
+    cleanup_addrinfo struct addrinfo *here = NULL;
+    cleanup_addrinfo struct addrinfo *there = NULL;
     struct etcd_url x, y;
-    bool alike = strcmp(a, b) == 0 ||
-                 (etcd_url_parse(a, &x, NULL) == 0 && etcd_url_parse(b, &y, NULL) == 0 &&
-                  x.tls == y.tls && x.port == y.port && resolve(x.host, x.port, &here, NULL) == 0 &&
-                  resolve(y.host, y.port, &there, NULL) == 0 && share_address(here, there));
 
-    if (here)
-        freeaddrinfo(here);
-    if (there)
-        freeaddrinfo(there);
-    return alike;
+    return strcmp(a, b) == 0 ||
+           (etcd_url_parse(a, &x, NULL) == 0 && etcd_url_parse(b, &y, NULL) == 0 &&
+            x.tls == y.tls && x.port == y.port && resolve(x.host, x.port, &here, NULL) == 0 &&
+            resolve(y.host, y.port, &there, NULL) == 0 && share_address(here, there));
 }
 
 static bool all_among(char *const *urls, char *const *others)
@@ -98,24 +90,21 @@ bool server_urls_alike(char *const *a, char *const *b)
  * that fails for a moment would make another cluster. */
 static int find_own(struct finding *f, const char *peer_url, struct err *e)
 {
-    struct addrinfo *own = NULL;
+    cleanup_addrinfo struct addrinfo *own = NULL;
     struct etcd_url u;
     int r = etcd_url_parse(peer_url, &u, e);
 
     if (r == 0)
         r = resolve(u.host, u.port, &own, e);
     for (size_t i = 0; i < f->n && r == 0; i++) {
-        struct addrinfo *there = NULL;
+        cleanup_addrinfo struct addrinfo *there = NULL;
         r = resolve(f->places[i].host, f->places[i].port, &there, e);
         if (r < 0) {
             err_wrap(e, r, "SRV records name a host without an address");
             break;
         }
         f->places[i].own = share_address(own, there);
-        freeaddrinfo(there);
     }
-    if (own)
-        freeaddrinfo(own);
     return r;
 }
 

@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "io/lookup.h"
 #include "vault/audit/device.h"
-#include "vault/core/lookup.h"
 
 struct peer_socket {
     struct device d;

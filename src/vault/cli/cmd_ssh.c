@@ -1,10 +1,10 @@
 /* `vault ssh`: gets a certificate or a one-time password, and runs ssh with it. */
-#include <netdb.h>
 #include <pwd.h>
 #include <signal.h>
 
 #include "base/file.h"
 #include "base/process.h"
+#include "io/lookup.h"
 #include "net/ip.h"
 #include "vault/cli/output.h"
 
@@ -86,21 +86,16 @@ static void read_destination(struct session *s)
 /* Prefers IPv4, as Vault's command does. Returns NULL after a message. */
 static struct json *address_request(const struct session *s)
 {
-    struct addrinfo *found = NULL;
-    const int r =
-        getaddrinfo(s->host, NULL, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
+    cleanup_addrinfo struct addrinfo *found = NULL;
+    const int r = lookup_untimed(s->host, 0, AF_UNSPEC, &found);
     struct json *body = json_obj(&s->cli->a);
-    struct ip address = {0};
     char text[IP_TEXT];
 
     if (r != 0) {
-        cli_fail(s->cli, 1, "Error resolving the ssh hostname %s: %s", s->host, gai_strerror(r));
+        cli_fail(s->cli, 1, "Error resolving the ssh hostname %s: %s", s->host, lookup_error(r));
         return NULL;
     }
-    for (const struct addrinfo *a = found; a && address.family != AF_INET; a = a->ai_next)
-        if (!address.family || a->ai_family == AF_INET)
-            address = ip_from_sockaddr(a->ai_addr);
-    freeaddrinfo(found);
+    const struct ip address = ip_from_sockaddr(addrinfo_prefer_ipv4(found)->ai_addr);
     json_set_cstr(body, "ip", json_fmt(&s->cli->a, "%s", ip_text(&address, text)));
     return body;
 }

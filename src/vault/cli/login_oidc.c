@@ -1,11 +1,11 @@
 #include "vault/cli/login_oidc.h"
 
-#include <netdb.h>
 #include <poll.h>
 
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/process.h"
+#include "io/lookup.h"
 #include "vault/auth/oidc_state.h"
 #include "vault/core/field.h"
 #include "vault/core/ident.h"
@@ -204,8 +204,8 @@ static int wait_for_browser(struct waiting *w)
 static int listen_for_browser(struct waiting *w)
 {
     const char *host = setting(w, "listenaddress", "localhost"), *port = setting(w, "port", "8250");
-    struct addrinfo *found = NULL;
-    const int r = getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
+    cleanup_addrinfo struct addrinfo *found = NULL;
+    const int r = lookup(host, port, SOCK_STREAM, UINT64_MAX, &found);
     size_t n = 0;
     int error = 0;
 
@@ -224,14 +224,12 @@ static int listen_for_browser(struct waiting *w)
         else
             w->sockets[n++] = (struct pollfd){take_fd(&fd), POLLIN};
     }
-    if (found)
-        freeaddrinfo(found);
     if (n && error != EADDRINUSE)
         return 0;
     return cli_fail(
         w->cli, 2,
         "Error authenticating: cannot listen at %s, port %s: %s; port=NUMBER names another", host,
-        port, r ? gai_strerror(r) : strerror(error));
+        port, r ? lookup_error(r) : strerror(error));
 }
 
 /* The URL goes to another program, which must take it for neither an option nor a file. */

@@ -9,8 +9,8 @@
 
 #include "crypto/pkey.h"
 #include "crypto/x509/read.h"
+#include "io/lookup.h"
 #include "net/ip.h"
-#include "vault/core/lookup.h"
 #include "vault/core/outside.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
@@ -70,16 +70,14 @@ static int connect_to(struct dial *d, const struct addrinfo *address, uint64_t d
 
 int dial_open(struct dial *d, const char *host, const char *port)
 {
-    struct addrinfo *found = NULL;
+    cleanup_addrinfo struct addrinfo *found = NULL;
     uint64_t left = 0;
 
     place_wait(d->vault, true);
     int r = lookup(host, port, SOCK_STREAM, d->deadline_ns, &found);
     place_wait(d->vault, false);
     if (r < 0)
-        return fail(d, r == -ETIMEDOUT ? r : ERR_UNAVAILABLE, "look the name up",
-                    r == -EHOSTUNREACH ? "there is no such host, or the name servers have failed"
-                                       : strerror(-r));
+        return fail(d, r == -ETIMEDOUT ? r : ERR_UNAVAILABLE, "look the name up", lookup_error(r));
     for (const struct addrinfo *a = found; a; a = a->ai_next)
         left++;
     for (const struct addrinfo *a = found; a && left && d->fd < 0; a = a->ai_next, left--) {
@@ -88,7 +86,6 @@ int dial_open(struct dial *d, const char *host, const char *port)
         if (r != 0)
             dial_close(d);
     }
-    freeaddrinfo(found);
     return r;
 }
 

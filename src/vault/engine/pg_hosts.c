@@ -3,7 +3,7 @@
 #include <sys/socket.h>
 
 #include "base/slice.h"
-#include "vault/core/lookup.h"
+#include "io/lookup.h"
 
 void pg_hosts_free(struct pg_hosts *h)
 {
@@ -60,17 +60,15 @@ static int add_found(struct pg_hosts *h, struct slice host, const struct addrinf
 static int find_one(struct pg_hosts *h, struct slice host, struct slice port, uint64_t deadline_ns)
 {
     cleanup_free char *name = xasprintf("%.*s", (int)host.n, (const char *)host.p);
-    struct addrinfo *found = NULL;
+    cleanup_addrinfo struct addrinfo *found = NULL;
     size_t before = h->n;
 
     if (!host.n || host.p[0] == '/' || host.p[0] == '@')
         return add(h, host, "", port);
     int r = lookup(name, "0", SOCK_STREAM, deadline_ns, &found);
-    if (r < 0 && r != -EHOSTUNREACH)
+    if (r < 0 && r != -EHOSTUNREACH && r != -EREMOTEIO)
         return r;
     r = add_found(h, host, found, port);
-    if (found)
-        freeaddrinfo(found);
     return r == 0 && h->n == before ? add(h, host, "", port) : r;
 }
 

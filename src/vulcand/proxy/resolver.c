@@ -1,10 +1,6 @@
 #include "vulcand/proxy/resolver.h"
 
-/* It outlives its resolver if it cannot be cancelled. */
-struct lookup {
-    uv_getaddrinfo_t request;
-    struct resolver *resolver;
-};
+#include "io/lookup.h"
 
 void resolver_init(struct resolver *r, const char *host)
 {
@@ -18,10 +14,7 @@ void resolver_init(struct resolver *r, const char *host)
 
 void resolver_deinit(struct resolver *r)
 {
-    if (r->lookup) {
-        r->lookup->resolver = NULL;
-        uv_cancel((uv_req_t *)&r->lookup->request);
-    }
+    lookup_cancel(r->lookup);
     free(r->host);
 }
 
@@ -33,39 +26,30 @@ static void keep_family(struct resolver *r, const struct addrinfo *found, int fa
     }
 }
 
-static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+static void on_resolved(void *ctx, struct addrinfo *found, const char *error)
 {
-    struct lookup *lookup = container_of(request, struct lookup, request);
-    struct resolver *r = lookup->resolver;
+    struct resolver *r = ctx;
 
-    if (r) {
-        r->lookup = NULL;
-        r->expiry_ns = uv_hrtime() + (status == 0 ? RESOLVER_FRESH_NS : RESOLVER_FAILED_NS);
-        if (status == 0) {
-            r->n_addresses = 0;
-            keep_family(r, found, AF_INET);
-            keep_family(r, found, AF_INET6);
-        }
-        list_for_each (it, &r->waiters) {
-            list_del(it);
-            task_wake(container_of(it, struct resolver_waiter, link)->task);
-        }
+    r->lookup = NULL;
+    r->expiry_ns = uv_hrtime() + (found ? RESOLVER_FRESH_NS : RESOLVER_FAILED_NS);
+    if (found) {
+        r->n_addresses = 0;
+        keep_family(r, found, AF_INET);
+        keep_family(r, found, AF_INET6);
+    }
+    list_for_each (it, &r->waiters) {
+        list_del(it);
+        task_wake(container_of(it, struct resolver_waiter, link)->task);
     }
     uv_freeaddrinfo(found);
-    free(lookup);
 }
 
 int resolver_get(struct resolver *r, struct resolver_waiter *waiter)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct scheduler *s = waiter->task->scheduler;
 
-    if (!r->lookup && s->now_ns >= r->expiry_ns) {
-        r->lookup = xcalloc(1, sizeof *r->lookup);
-        r->lookup->resolver = r;
-        if (uv_getaddrinfo(s->loop, &r->lookup->request, on_resolved, r->host, NULL, &hints) < 0)
-            free(take_ptr(&r->lookup));
-    }
+    if (!r->lookup && s->now_ns >= r->expiry_ns)
+        r->lookup = lookup_start(s->loop, r->host, 0, on_resolved, r);
     list_del(&waiter->link);
     if (r->n_addresses)
         return 1;

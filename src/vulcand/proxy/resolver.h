@@ -1,5 +1,5 @@
 /*
- * resolver: the addresses of one host name, looked up on libuv's threads and cached.
+ * resolver: the addresses of one host name, looked up in the background and cached.
  *
  * One lookup runs at a time. Once a name has addresses, nobody waits for it again: old addresses
  * are used while new ones are fetched, and stay if that fails.

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <netinet/tcp.h>
 
+#include "io/lookup.h"
 #include "net/iface.h"
 
 /* What the kernel holds beyond what is in flight. With more, a slow reader would take megabytes
@@ -115,24 +116,17 @@ int socket_listen(const struct ip *ip, uint16_t port)
 
 int socket_listen_at(const char *address, struct err *e)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     char host[SOCKET_HOST_MAX];
-    struct addrinfo *found;
+    cleanup_addrinfo struct addrinfo *found = NULL;
     uint16_t port = 0;
 
     if (socket_split_address(address, host, &port, e) < 0)
         return -EINVAL;
-    int r = getaddrinfo(host, NULL, &hints, &found);
+    int r = lookup_untimed(host, 0, AF_UNSPEC, &found);
     if (r != 0)
-        return err_say(e, -ENXIO, "listen on %s: %s", address, gai_strerror(r));
-    assert(found);
-    const struct addrinfo *v4 = found;
+        return err_say(e, -ENXIO, "listen on %s: %s", address, lookup_error(r));
+    struct ip ip = ip_from_sockaddr(addrinfo_prefer_ipv4(found)->ai_addr);
 
-    while (v4 && v4->ai_family != AF_INET)
-        v4 = v4->ai_next;
-    struct ip ip = ip_from_sockaddr((v4 ?: found)->ai_addr);
-
-    freeaddrinfo(found);
     r = socket_listen(&ip, port);
     return r < 0 ? err_set(e, r, "listen on %s", address) : r;
 }

@@ -3,6 +3,7 @@
 #include <sys/un.h>
 
 #include "base/log.h"
+#include "io/lookup.h"
 
 #define LOOKUP_MS   60000       /* between lookups of a name */
 #define RETRY_MS    5000        /* after a lookup has failed */
@@ -10,13 +11,14 @@
 
 struct datagram_target {
     uv_loop_t *loop;
-    char *host, port[8];
+    char *host;
+    uint16_t port;
     int fd;
     struct sockaddr_storage address;
     socklen_t address_len; /* 0 while it is unknown */
-    uv_getaddrinfo_t lookup;
+    struct lookup *lookup;
     uint64_t lookup_ms; /* when the next lookup is due */
-    bool is_looking_up, is_closed;
+    bool is_closed;
     struct buf waiting; /* Each message follows its length in four bytes. */
 };
 
@@ -37,21 +39,18 @@ static bool send_now(struct datagram_target *t, struct slice message)
                                 (struct sockaddr *)&t->address, t->address_len) >= 0;
 }
 
-static void on_lookup(uv_getaddrinfo_t *lookup, int status, struct addrinfo *found)
+static void on_lookup(void *ctx, struct addrinfo *found, const char *error)
 {
-    struct datagram_target *t = container_of(lookup, struct datagram_target, lookup);
-    const struct addrinfo *best = found;
+    struct datagram_target *t = ctx;
+    const struct addrinfo *best = addrinfo_prefer_ipv4(found);
 
-    t->is_looking_up = false;
+    t->lookup = NULL;
     t->lookup_ms = uv_now(t->loop) + (found ? LOOKUP_MS : RETRY_MS);
-    /* Go prefers IPv4 too, and a datagram never tells that nobody listens. */
-    while (best && best->ai_family != AF_INET)
-        best = best->ai_next;
-    if ((best = best ?: found))
+    if (best)
         set_address(t, best->ai_addr, best->ai_addrlen);
     else if (!t->is_closed)
         log_warn("report", "cannot look up a name", LOG_STR("host", t->host),
-                 LOG_STR("error", uv_strerror(status)));
+                 LOG_STR("error", error));
     uv_freeaddrinfo(found);
     for (size_t at = 0; at < t->waiting.n; at += 4 + get_le32(t->waiting.p + at))
         send_now(t, slice_of(t->waiting.p + at + 4, get_le32(t->waiting.p + at)));
@@ -65,9 +64,8 @@ struct datagram_target *datagram_open(uv_loop_t *loop, const char *host, uint16_
     struct datagram_target *t = xmalloc(sizeof *t);
     struct sockaddr_un path = {AF_UNIX};
 
-    *t =
-        (struct datagram_target){loop, xstrdup(host), .fd = -1, .lookup_ms = port ? 0 : UINT64_MAX};
-    snprintf(t->port, sizeof t->port, "%u", port);
+    *t = (struct datagram_target){loop, xstrdup(host), port, .fd = -1,
+                                  .lookup_ms = port ? 0 : UINT64_MAX};
     buf_init(&t->waiting, WAITING_MAX);
     if (!port && strlen(host) < sizeof path.sun_path) {
         memcpy(path.sun_path, host, strlen(host));
@@ -81,8 +79,9 @@ void datagram_close(struct datagram_target *t)
     if (!t)
         return;
     t->is_closed = true;
-    if (t->is_looking_up)
+    if (t->waiting.n) /* These messages are still sent when the lookup ends. */
         return;
+    lookup_cancel(t->lookup);
     if (t->fd >= 0)
         close(t->fd);
     buf_deinit(&t->waiting);
@@ -94,10 +93,9 @@ bool datagram_send(struct datagram_target *t, struct slice message)
 {
     uint8_t length[4];
 
-    if (!t->is_looking_up && uv_now(t->loop) >= t->lookup_ms)
-        t->is_looking_up = uv_getaddrinfo(t->loop, &t->lookup, on_lookup, t->host, t->port,
-                                          &(struct addrinfo){.ai_socktype = SOCK_DGRAM}) == 0;
-    if (t->address_len || !t->is_looking_up)
+    if (!t->lookup && uv_now(t->loop) >= t->lookup_ms)
+        t->lookup = lookup_start(t->loop, t->host, t->port, on_lookup, t);
+    if (t->address_len || !t->lookup)
         return send_now(t, message);
     put_le32(length, (uint32_t)message.n);
     return (buf_reserve(&t->waiting, 4 + message.n) ?: buf_append(&t->waiting, length, 4) ?: buf_append_slice(&t->waiting, message)) == 0;

@@ -2,9 +2,7 @@
  * acme_dns: the stub resolver of validations.
  *
  * getaddrinfo(3) can neither be given a name server nor be interrupted, and strangers must not use
- * up the threads of core/lookup.h. Names are absolute, so no search domain applies.
- *
- * A validation connects to the very address that it has resolved and checked.
+ * up the threads of io/lookup.h. Names are absolute, so no search domain applies.
  */
 #ifndef VAULT_ENGINE_PKI_ACME_ACME_DNS_H
 #define VAULT_ENGINE_PKI_ACME_ACME_DNS_H

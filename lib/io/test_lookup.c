@@ -13,7 +13,7 @@
 
 #include "base/clock.h"
 #include "base/util.h"
-#include "vault/core/lookup.h"
+#include "io/lookup.h"
 
 #define PATIENCE_NS (60 * NS_PER_S)
 
@@ -21,7 +21,8 @@ static atomic_bool silent;
 static atomic_uint held;
 
 /* This takes the place of the C library's function, so that no name server is asked. Names that
- * begin with "slow" get no answer while `silent` is set. All but "unknown" are 127.0.0.9. */
+ * begin with "slow" get no answer while `silent` is set. All but "unknown" and "failing" are
+ * 127.0.0.9. */
 int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
                 struct addrinfo **ret)
 {
@@ -35,6 +36,8 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
             usleep(1000);
         held--;
     }
+    if (!strcmp(host, "failing"))
+        return EAI_AGAIN;
     return strcmp(host, "unknown") ? real("127.0.0.9", port, hints, ret) : EAI_NONAME;
 }
 
@@ -83,6 +86,7 @@ static void names_are_found_or_not(void **state)
 {
     assert_int_equal(ask("known", PATIENCE_NS), 0);
     assert_int_equal(ask("unknown", PATIENCE_NS), -EHOSTUNREACH);
+    assert_int_equal(ask("failing", PATIENCE_NS), -EREMOTEIO);
 }
 
 static void silent_names_hold_a_bounded_number_of_threads(void **state)
@@ -105,6 +109,39 @@ static void silent_names_hold_a_bounded_number_of_threads(void **state)
 
     silent = false;
     assert_int_equal(ask("slow", PATIENCE_NS), 0);
+}
+
+static void count_found(void *count, struct addrinfo *found, const char *error)
+{
+    *(unsigned *)count += found != NULL;
+    addrinfo_freep(&found);
+}
+
+static void a_loop_waits_for_neither_silent_nor_cancelled_lookups(void **state)
+{
+    struct lookup *slow[2 * LOOKUP_THREADS_EACH];
+    unsigned found = 0, cancelled = 0;
+    uv_loop_t loop;
+
+    assert_int_equal(uv_loop_init(&loop), 0);
+    silent = true;
+    for (size_t i = 0; i < ARRAY_LEN(slow); i++) {
+        slow[i] = lookup_start(&loop, "slow", 80, count_found, &cancelled);
+        lookup_start(&loop, "known", 80, count_found, &found);
+    }
+    lookup_start(&loop, "unknown", 80, count_found, &found);
+    lookup_start(&loop, "127.0.0.7", 80, count_found, &found);
+    lookup_cancel(lookup_start(&loop, "127.0.0.7", 80, count_found, &cancelled));
+    assert_int_equal(found, 0);
+    for (size_t i = 0; i < ARRAY_LEN(slow); i++)
+        lookup_cancel(slow[i]);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    assert_int_equal(uv_loop_close(&loop), 0);
+    assert_int_equal(found, ARRAY_LEN(slow) + 1);
+
+    silent = false;
+    assert_int_equal(ask("slow", PATIENCE_NS), 0);
+    assert_int_equal(cancelled, 0);
 }
 
 static void *ask_in_haste(void *wrong)
@@ -137,6 +174,7 @@ int main(void)
         cmocka_unit_test(addresses_are_their_own_names),
         cmocka_unit_test(names_are_found_or_not),
         cmocka_unit_test(silent_names_hold_a_bounded_number_of_threads),
+        cmocka_unit_test(a_loop_waits_for_neither_silent_nor_cancelled_lookups),
         cmocka_unit_test(an_answer_may_come_as_the_caller_leaves),
     };
 
