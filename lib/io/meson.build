@@ -1,4 +1,4 @@
-lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'daemon.c', 'grpc_link.c', 'lookup.c', 'reverse.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
+lib_io = static_library('io', 'conn.c', 'conn_source.c', 'crowd.c', 'daemon.c', 'grpc_link.c', 'lookup.c', 'pool.c', 'reverse.c', 'server.c', 'tcp_proxy.c', 'tls.c', 'tls_auto.c', 'tls_conn.c', 'tls_peer.c',
                         'tls_shared.c', 'tls_validity.c', 'unix_socket.c', 'work_queue.c',
                         include_directories: inc,
                         dependencies: [dep_wire, dep_crypto, dep_uv, dep_ssl])
@@ -15,6 +15,7 @@ unit_tests += [['io', 'server', files('test_server.c'), dep_io]]
 unit_tests += [['io', 'daemon', files('test_daemon.c'), dep_io]]
 unit_tests += [['io', 'crowd', files('test_crowd.c'), dep_io]]
 unit_tests += [['io', 'lookup', files('test_lookup.c'), dep_io]]
+unit_tests += [['io', 'pool', files('test_pool.c'), dep_io]]
 unit_tests += [['io', 'reverse', files('test_reverse.c'), dep_io]]
 unit_tests += [['io', 'tls', files('test_tls.c'), dep_io]]
 unit_tests += [['io', 'tls_peer', files('test_tls_peer.c'), dep_io]]

@@ -1,8 +1,8 @@
 /*
- * work_queue: blocking work on threads of its own, with the results on a libuv loop.
+ * work_queue: blocking work on one lane of a pool (pool.h), with the results on a libuv loop.
  *
- * Unlike libuv's shared pool, a queue whose work waits for a silent server delays neither name
- * lookups nor other queues. All functions are for the loop's thread.
+ * Unlike libuv's shared pool, a queue whose work waits for a silent server delays no other
+ * queue. All functions are for the loop's thread.
  */
 #ifndef IO_WORK_QUEUE_H
 #define IO_WORK_QUEUE_H
@@ -18,10 +18,10 @@ struct work_queue;
 struct work {
     void (*run)(struct work *w, size_t thread); /* on one of the threads, which count from 0 */
     void (*done)(struct work *w);               /* afterwards, on the loop */
-    struct list node;                           /* private */
 };
 
-/* Starts the threads, with all signals blocked. Returns 0 or a negated errno. */
+/* Starts one thread, and up to `threads` (POOL_THREADS_MAX at most) as work needs them. Returns 0
+ * or a negated errno. */
 int work_queue_new(uv_loop_t *loop, size_t threads, struct work_queue **ret, struct err *e);
 /* Work begins in the order in which it was added. */
 void work_queue_add(struct work_queue *q, struct work *w);

@@ -14,7 +14,7 @@
 
 #include "base/clock.h"
 #include "base/err.h"
-#include "vault/core/pool.h"
+#include "io/pool.h"
 #include "vault/core/request.h"
 
 #define OUTSIDE_EACH    16 /* of 128 threads */

@@ -1,5 +1,5 @@
 /*
- * place: where a request runs. Each begins on a worker for quick work (core/pool.h).
+ * place: where a request runs. Each begins on a worker for quick work (io/pool.h).
  *
  * A handler that is about to do half a millisecond or more of computing asks for a place first.
  * If the request has to move, the attempt is thrown away as after a conflict, whatever becomes of
@@ -8,7 +8,7 @@
 #ifndef VAULT_CORE_PLACE_H
 #define VAULT_CORE_PLACE_H
 
-#include "vault/core/pool.h"
+#include "io/pool.h"
 #include "vault/core/request.h"
 
 #define PLACE_LONG_BYTES (256 * 1024) /* a millisecond to parse, hash and encrypt */

@@ -6,9 +6,9 @@
 #define VAULT_RAFT_NODE_INTERNAL_H
 
 #include "base/list.h"
+#include "io/pool.h"
 #include "vault/cluster/cluster_internal.h"
 #include "vault/cluster/link.h"
-#include "vault/core/pool.h"
 #include "vault/raft/greeting.h"
 #include "vault/raft/node.h"
 #include "vault/raft/replica.h"

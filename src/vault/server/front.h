@@ -7,8 +7,8 @@
 #ifndef VAULT_SERVER_FRONT_H
 #define VAULT_SERVER_FRONT_H
 
+#include "io/pool.h"
 #include "io/server.h"
-#include "vault/core/pool.h"
 #include "vault/core/vault.h"
 #include "wire/http/http.h"
 

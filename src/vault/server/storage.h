@@ -2,8 +2,8 @@
 #ifndef VAULT_SERVER_STORAGE_H
 #define VAULT_SERVER_STORAGE_H
 
+#include "io/pool.h"
 #include "vault/cluster/etcd_node.h"
-#include "vault/core/pool.h"
 #include "vault/server/conf.h"
 
 struct storage {

@@ -1,4 +1,4 @@
-#include "vault/core/pool.h"
+#include "io/pool.h"
 
 #include <pthread.h>
 #include <signal.h>
@@ -296,6 +296,11 @@ void pool_resume(struct pool_job *j)
     pthread_mutex_lock(&p->lock);
     enter(p, j);
     pthread_mutex_unlock(&p->lock);
+}
+
+size_t pool_thread_index(void)
+{
+    return (size_t)(self - self->lane->workers);
 }
 
 void pool_wait(void *pool, bool begin)

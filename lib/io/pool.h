@@ -13,8 +13,8 @@
  *
  * Jobs submitted in a turn of the loop are handed over together by pool_kick.
  */
-#ifndef VAULT_CORE_POOL_H
-#define VAULT_CORE_POOL_H
+#ifndef IO_POOL_H
+#define IO_POOL_H
 
 #include <stdbool.h>
 #include <uv.h>
@@ -55,6 +55,8 @@ void pool_submit(struct pool *p, struct pool_job *j);
 void pool_kick(struct pool *p);
 /* A job that was put aside, from any thread: it runs again in its lane. */
 void pool_resume(struct pool_job *j);
+/* Returns the number of the calling worker within its lane, counted from 0. */
+size_t pool_thread_index(void);
 /* From a worker: begins or ends to wait for something that is not the processor. From other threads
  * it does nothing. */
 void pool_wait(void *pool, bool begin);
