@@ -4,6 +4,7 @@
 
 #include "base/hex.h"
 #include "io/tls_internal.h"
+#include "io/tls_ssl.h"
 #include "wire/limits.h"
 
 #define READ_STEP   (16u * 1024)                /* a TLS record's largest content */
@@ -66,30 +67,48 @@ static long bio_ctrl(BIO *b, int cmd, long num, void *ptr)
     return cmd == BIO_CTRL_FLUSH;
 }
 
+BIO_METHOD *tls_bio_method(int (*in)(BIO *, char *, int), int (*out)(BIO *, const char *, int))
+{
+    BIO_METHOD *method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "stead");
+
+    if (!method)
+        abort();
+    BIO_meth_set_read(method, in);
+    BIO_meth_set_write(method, out);
+    BIO_meth_set_ctrl(method, bio_ctrl);
+    return method;
+}
+
+void tls_set_bio(SSL *ssl, const BIO_METHOD *method, void *data)
+{
+    BIO *bio = BIO_new(method);
+
+    if (!ssl || !bio)
+        abort(); /* out of memory */
+    BIO_set_data(bio, data);
+    BIO_set_init(bio, 1);
+    SSL_set_bio(ssl, bio, bio);
+}
+
 static void make_bio_method(void)
 {
-    bio_method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "memory of a tls_conn");
-    if (!bio_method)
-        abort();
-    BIO_meth_set_read(bio_method, bio_read);
-    BIO_meth_set_write(bio_method, bio_write);
-    BIO_meth_set_ctrl(bio_method, bio_ctrl);
+    bio_method = tls_bio_method(bio_read, bio_write);
 }
 
 /*
  * Life cycle.
  */
 
-/* The name or address the certificate must be for; names go out as SNI, addresses may not. */
-static void expect_server(SSL *ssl, const char *name)
+bool tls_expect_server(SSL *ssl, const char *name)
 {
     X509_VERIFY_PARAM *param = SSL_get0_param(ssl);
 
     if (X509_VERIFY_PARAM_set1_ip_asc(param, name) == 1)
-        return;
+        return true;
     ERR_clear_error();
-    X509_VERIFY_PARAM_set1_host(param, name, 0);
-    SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, (void *)(uintptr_t)name);
+    return X509_VERIFY_PARAM_set1_host(param, name, 0) &&
+           SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+                    (void *)(uintptr_t)name);
 }
 
 static void on_message(int write, int version, int type, const void *p, size_t n, SSL *ssl,
@@ -109,19 +128,14 @@ struct tls_conn *tls_conn_new(struct tls_context *c, const char *server_name)
     buf_init(&t->out, OUTPUT_MAX);
     buf_init(&t->waiting, WAITING_MAX);
     t->ssl = SSL_new(c->ctx);
-    BIO *bio = BIO_new(bio_method);
-    if (!t->ssl || !bio)
-        abort(); /* out of memory */
-    BIO_set_data(bio, t);
-    BIO_set_init(bio, 1);
-    SSL_set_bio(t->ssl, bio, bio);
+    tls_set_bio(t->ssl, bio_method, t);
     if (c->server) {
         SSL_set_msg_callback(t->ssl, on_message);
         SSL_set_msg_callback_arg(t->ssl, t);
         SSL_set_accept_state(t->ssl);
     } else {
         if (server_name)
-            expect_server(t->ssl, server_name);
+            tls_expect_server(t->ssl, server_name);
         SSL_set_connect_state(t->ssl);
         SSL_do_handshake(t->ssl); /* puts the ClientHello into the output */
         ERR_clear_error();
@@ -145,6 +159,15 @@ void tls_conn_free(struct tls_conn *t)
 /*
  * Bytes.
  */
+
+const char *tls_failure_text(const SSL *ssl)
+{
+    const unsigned long error = ERR_peek_last_error();
+
+    if (ERR_GET_REASON(error) == SSL_R_CERTIFICATE_VERIFY_FAILED)
+        return X509_verify_cert_error_string(SSL_get_verify_result(ssl));
+    return ERR_reason_error_string(error);
+}
 
 /* What went wrong, in words, and the code for it. */
 static int fail(struct tls_conn *t, struct err *e)

@@ -10,7 +10,7 @@
 #include "crypto/pkey.h"
 #include "crypto/x509/read.h"
 #include "io/lookup.h"
-#include "net/ip.h"
+#include "io/tls_ssl.h"
 #include "vault/core/outside.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
@@ -173,34 +173,23 @@ int dial_tls_check(const struct dial_tls *conf, struct err *e)
 static int wait_for_tls(struct dial *d, int result, const char *what)
 {
     const int error = SSL_get_error(d->tls, result);
-    const long verdict = SSL_get_verify_result(d->tls);
 
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
         return wait_for(d, error == SSL_ERROR_WANT_READ ? POLLIN : POLLOUT, what, d->deadline_ns);
-    if (verdict != X509_V_OK && SSL_get_verify_mode(d->tls) != SSL_VERIFY_NONE)
-        return fail(d, ERR_UNAVAILABLE, what, X509_verify_cert_error_string(verdict));
-    return fail(d, ERR_UNAVAILABLE, what,
-                ERR_reason_error_string(ERR_peek_last_error()) ?: "the connection was closed");
+    return fail(d, ERR_UNAVAILABLE, what, tls_failure_text(d->tls) ?: "the connection was closed");
 }
 
 int dial_start_tls(struct dial *d, const char *host, const struct dial_tls *conf)
 {
-    struct ip address;
-    const bool is_address = ip_parse(slice_str(host), &address) == 0;
     int r = 0;
 
     assert(d->fd >= 0 && !d->tls && *host);
     d->tls = new_tls(conf, &d->error);
     if (!d->tls)
         return ERR_UNAVAILABLE;
-    X509_VERIFY_PARAM *verify = SSL_get0_param(d->tls);
-    X509_VERIFY_PARAM_set_hostflags(verify, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS |
-                                                X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
-    if (!SSL_set_fd(d->tls, d->fd) ||
-        !(is_address ? X509_VERIFY_PARAM_set1_ip_asc(verify, host)
-                     : X509_VERIFY_PARAM_set1_host(verify, host, 0) &&
-                           SSL_ctrl(d->tls, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
-                                    (void *)(uintptr_t)host)))
+    SSL_set_hostflags(d->tls,
+                      X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
+    if (!SSL_set_fd(d->tls, d->fd) || !tls_expect_server(d->tls, host))
         return fail(d, ERR_UNAVAILABLE, "TLS", "OpenSSL refuses the host's name");
     for (int result = 0; r == 0 && (result = SSL_connect(d->tls)) != 1;)
         r = wait_for_tls(d, result, "TLS") ?: check_time(d, "TLS", d->deadline_ns);

@@ -4,7 +4,7 @@
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
 
-#include "net/ip.h"
+#include "io/tls_ssl.h"
 
 #define MODERN_SUITES "ECDHE+AES128+AESGCM:ECDHE+AESGCM:ECDHE+CHACHA20"
 /* TLS 1.0 and 1.1 have none of the above. */
@@ -161,20 +161,12 @@ SSL *tls_client_connection(struct tls_client *c, bool is_h2)
 {
     struct slice protocol = is_h2 ? SLICE_LIT(ALPN_H2) : SLICE_LIT(ALPN_HTTP1);
     SSL *ssl = SSL_new(c->ctx);
-    struct ip ip;
 
     if (!ssl)
         abort(); /* out of memory */
-    X509_VERIFY_PARAM *expected = SSL_get0_param(ssl);
-
-    if (ip_parse(slice_str(c->name), &ip) == 0) {
-        X509_VERIFY_PARAM_set1_ip(expected, ip.b, ip_len(&ip));
-    } else {
-        X509_VERIFY_PARAM_set1_host(expected, c->name, 0);
-        SSL_set_tlsext_host_name(ssl, c->name);
-    }
+    tls_expect_server(ssl, c->name);
     /* As in Go, an intermediate authority can be trusted by itself. */
-    X509_VERIFY_PARAM_set_flags(expected, X509_V_FLAG_PARTIAL_CHAIN);
+    X509_VERIFY_PARAM_set_flags(SSL_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
     SSL_set_hostflags(ssl, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
     SSL_set_alpn_protos(ssl, protocol.p, (unsigned)protocol.n);
     if (c->session)

@@ -5,6 +5,7 @@
 #include <sys/epoll.h>
 #include <sys/ioctl.h>
 
+#include "io/tls_ssl.h"
 #include "wire/limits.h"
 
 #define HUNG_UP (EPOLLRDHUP | EPOLLHUP | EPOLLERR)
@@ -77,28 +78,13 @@ static int bio_write(BIO *bio, const char *p, int n)
     return n;
 }
 
-static long bio_control(BIO *bio, int command, long number, void *p)
-{
-    return command == BIO_CTRL_FLUSH;
-}
-
 void channel_start_tls(struct channel *c, SSL *ssl)
 {
     static BIO_METHOD *method;
 
-    if (!method) {
-        method = BIO_meth_new(BIO_TYPE_SOURCE_SINK, "channel");
-        BIO_meth_set_read(method, bio_read);
-        BIO_meth_set_write(method, bio_write);
-        BIO_meth_set_ctrl(method, bio_control);
-    }
-    BIO *bio = BIO_new(method);
-
-    if (!bio)
-        abort(); /* out of memory */
-    BIO_set_data(bio, c);
-    BIO_set_init(bio, 1);
-    SSL_set_bio(ssl, bio, bio);
+    if (!method)
+        method = tls_bio_method(bio_read, bio_write);
+    tls_set_bio(ssl, method, c);
     c->ssl = ssl;
     c->early = c->in;
     c->in = (struct buffer){0};
@@ -109,14 +95,9 @@ static int tls_outcome(struct channel *c)
 {
     if (c->tls_starved)
         return c->read_error;
-    unsigned long error = ERR_peek_last_error();
-
-    if (!error && (SSL_get_shutdown(c->ssl) & SSL_RECEIVED_SHUTDOWN))
+    if (!ERR_peek_last_error() && (SSL_get_shutdown(c->ssl) & SSL_RECEIVED_SHUTDOWN))
         return c->read_error = -ESHUTDOWN;
-    if (ERR_GET_REASON(error) == SSL_R_CERTIFICATE_VERIFY_FAILED)
-        c->tls_failure = X509_verify_cert_error_string(SSL_get_verify_result(c->ssl));
-    else
-        c->tls_failure = ERR_reason_error_string(error) ?: "TLS failed";
+    c->tls_failure = tls_failure_text(c->ssl) ?: "TLS failed";
     ERR_clear_error();
     return c->read_error = -EPROTO;
 }
