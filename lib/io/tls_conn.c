@@ -106,8 +106,9 @@ bool tls_expect_server(SSL *ssl, const char *name)
     if (X509_VERIFY_PARAM_set1_ip_asc(param, name) == 1)
         return true;
     ERR_clear_error();
-    return X509_VERIFY_PARAM_set1_host(param, name, 0) &&
-           SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
+    if (!X509_VERIFY_PARAM_set1_host(param, name, 0))
+        abort(); /* out of memory */
+    return SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
                     (void *)(uintptr_t)name);
 }
 

@@ -5,7 +5,8 @@
 #include <openssl/ssl.h>
 
 /* Sets the name or address that the server's certificate must have. A name is also sent as SNI
- * (RFC 6066, section 3). Returns false if OpenSSL refuses it. */
+ * (RFC 6066, section 3). The name must not be empty. Returns false if it is too long for SNI; the
+ * certificate is still checked against it. */
 bool tls_expect_server(SSL *ssl, const char *name);
 /* Returns a static text for the call that has just failed, or NULL if OpenSSL gave no reason. */
 const char *tls_failure_text(const SSL *ssl);
