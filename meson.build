@@ -38,6 +38,7 @@ inc = include_directories('lib', 'src')
 
 dep_threads = dependency('threads')
 dep_uv = dependency('libuv')
+dep_cares = dependency('libcares')
 dep_nghttp2 = dependency('libnghttp2')
 dep_ssl = dependency('openssl', version: '>=3.0')
 dep_lmdb = cc.find_library('lmdb')

@@ -125,7 +125,7 @@ static void look_up_reverse(uv_work_t *req)
 {
     struct source_check *s = container_of(req, struct source_check, reverse);
 
-    reverse_lookup(s->addr, &s->found);
+    s->server->conf.reverse_lookup(s->addr, &s->found);
 }
 
 static bool any_name_fits(const struct source_check *s)
@@ -159,7 +159,7 @@ static void on_first_name(uv_getnameinfo_t *req, int status, const char *host, c
         return;
     }
     reverse_names_add(&s->found, host);
-    if (any_name_fits(s) ||
+    if (any_name_fits(s) || !s->server->conf.reverse_lookup ||
         uv_queue_work(s->server->conf.loop, &s->reverse, look_up_reverse, on_reverse) < 0)
         on_reverse(&s->reverse, 0);
 }

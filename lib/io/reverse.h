@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "base/slice.h"
+#include "wire/dns/message.h"
 
 #define REVERSE_NAMES_MAX 64 /* Further names are dropped; a pod has one for each service. */
 
@@ -22,9 +22,8 @@ struct reverse_names {
 void reverse_lookup(const char *address, struct reverse_names *io);
 /* Adds the names that a file in the format of hosts(5) has for the address. */
 void reverse_read_hosts(FILE *hosts, const char *address, struct reverse_names *io);
-/* Adds the targets of the PTR records in a DNS response (RFC 1035, section 4.1), up to the first
- * malformed record. */
-void reverse_read_response(struct slice response, struct reverse_names *io);
+/* Adds the targets of the PTR records in a DNS response. */
+void reverse_read_response(const struct dns_message *response, struct reverse_names *io);
 /* Adds a copy of the name unless it is there already, in any letter case. */
 void reverse_names_add(struct reverse_names *io, const char *name);
 void reverse_names_deinit(struct reverse_names *names);

@@ -16,6 +16,7 @@
 #include "wire/http/http.h"
 
 struct io_server;
+struct reverse_names;
 struct tls_context; /* io/tls.h */
 
 /* What a connection may begin with. */
@@ -50,6 +51,9 @@ struct io_server_conf {
     bool privileged;      /* It may use some of the descriptors that other servers leave free. */
     bool reuse_port; /* other processes of this user may listen on the same ports (SO_REUSEPORT) */
     bool wipe;       /* requests are secret: no memory given back keeps their bytes */
+    /* For check_source of tls.h, this is the function of reverse.h, which links c-ares. With NULL,
+     * only the first name of a client's address counts. */
+    void (*reverse_lookup)(const char *address, struct reverse_names *io);
 };
 
 /* From here on the process ignores SIGPIPE: a peer that has gone is an error of one connection. */

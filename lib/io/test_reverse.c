@@ -40,7 +40,12 @@ static void every_ptr_record_counts_up_to_where_the_response_is_cut(void **state
 
     for (size_t n = 0; n <= whole; n++) {
         struct reverse_names found = {0};
-        reverse_read_response(slice_of(response, n), &found);
+        struct dns_message message;
+        struct arena a;
+        arena_init(&a, 1U << 20);
+        (void)dns_read(&a, slice_of(response, n), &message);
+        reverse_read_response(&message, &found);
+        arena_deinit(&a);
         assert_int_equal(found.n, (n >= first_end) + (n == whole));
         for (size_t i = 0; i < found.n; i++)
             assert_string_equal(found.names[i], i ? "b.test" : "a.test");

@@ -18,6 +18,15 @@ static const uint8_t answer[] = {
     0,    4,   0x09, 0x4c, 2,   'n', '2', 0xc0, 23,
 };
 
+static int parse(struct arena *a, struct slice bytes, struct srv ret[SRV_MAX], size_t *ret_n)
+{
+    struct dns_message response;
+
+    *ret_n = 0;
+    arena_reset(a);
+    return dns_read(a, bytes, &response) ?: srv_read(a, &response, ret, ret_n);
+}
+
 static void places_of_a_service_are_read(void **state)
 {
     struct srv found[SRV_MAX];
@@ -25,7 +34,7 @@ static void places_of_a_service_are_read(void **state)
     size_t n;
 
     arena_init(&a, 10000);
-    assert_int_equal(srv_parse(&a, slice_of(answer, sizeof answer), found, &n), 0);
+    assert_int_equal(parse(&a, slice_of(answer, sizeof answer), found, &n), 0);
     assert_int_equal(n, 2);
     assert_string_equal(found[0].target, "n1.a.b.");
     assert_int_equal(found[0].port, 2379);
@@ -33,7 +42,7 @@ static void places_of_a_service_are_read(void **state)
     assert_int_equal(found[0].weight, 2);
     assert_string_equal(found[1].target, "n2.a.b.");
     for (size_t cut = 0; cut < sizeof answer; cut++)
-        assert_int_not_equal(srv_parse(&a, slice_of(answer, cut), found, &n), 0);
+        assert_int_not_equal(parse(&a, slice_of(answer, cut), found, &n), 0);
     arena_deinit(&a);
 }
 
@@ -47,7 +56,7 @@ static void a_broken_record_spoils_the_answer(void **state)
     memcpy(broken, answer, sizeof answer);
     broken[sizeof broken - 1] = 0xff; /* the last name goes on behind the end */
     arena_init(&a, 10000);
-    assert_int_equal(srv_parse(&a, slice_of(broken, sizeof broken), found, &n), ERR_MALFORMED);
+    assert_int_equal(parse(&a, slice_of(broken, sizeof broken), found, &n), -EBADMSG);
     assert_int_equal(n, 0);
     arena_deinit(&a);
 }
@@ -62,7 +71,7 @@ static void the_root_has_one_dot(void **state)
     size_t n;
 
     arena_init(&a, 10000);
-    assert_int_equal(srv_parse(&a, slice_of(none, sizeof none), found, &n), 0);
+    assert_int_equal(parse(&a, slice_of(none, sizeof none), found, &n), 0);
     assert_int_equal(n, 1);
     assert_string_equal(found[0].target, ".");
     arena_deinit(&a);

@@ -151,9 +151,8 @@ static int call_lookup_srv(struct template_call *c)
         return -ENOBUFS;
     cleanup_free char *full =
         *service || *proto ? xasprintf("_%s._%s.%s", service, proto, name) : xstrdup(name);
-    h_errno = 0; /* the resolver sets it, and tells a missing name from a failure */
-    if (srv_lookup(c->arena, full, found, &n, NULL) < 0 && h_errno != HOST_NOT_FOUND &&
-        h_errno != NO_DATA)
+    const int r = srv_lookup(c->arena, full, found, &n, NULL);
+    if (r < 0 && r != -ENOENT)
         return template_fail(c, ERR_UNAVAILABLE, "lookup %v: no name server gives a valid response",
                              c->args[2]);
     qsort(found, n, sizeof *found, by_parts);

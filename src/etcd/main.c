@@ -25,6 +25,7 @@
 #include "etcd/server/server.h"
 #include "etcd/unit_status.h"
 #include "io/daemon.h"
+#include "io/reverse.h"
 #include "io/server.h"
 #include "io/tls.h"
 #include "wire/grpc/gateway.h"
@@ -466,6 +467,7 @@ static int open_peer_io(struct daemon *d, struct err *e)
                                 .sinks = peer_pages_sink,
                                 .http_ctx = d->server,
                                 .body_max = PEER_BODY_MAX,
+                                .reverse_lookup = reverse_lookup,
                                 .reuse_port = d->conf.reuse_port,
                                 .on_turn = server_turn,
                                 .turn_ctx = d->server};

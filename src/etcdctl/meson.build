@@ -4,8 +4,8 @@ lib_etcdctl = static_library('etcdctl_core',
   'kv_request.c', 'perf_stats.c', 'print.c', 'print_fields.c',
   'print_json.c', 'print_simple.c', 'print_table.c', 'txn_parse.c', 'watch_args.c', 'words.c',
   'v2/path.c', 'v2/print.c',
-  include_directories: inc, dependencies: [dep_etcd_client, dep_srv, cc_m])
-dep_etcdctl = declare_dependency(link_with: lib_etcdctl, dependencies: [dep_cli, dep_etcd_client, dep_srv, cc_m])
+  include_directories: inc, dependencies: [dep_etcd_client, dep_dns_query, cc_m])
+dep_etcdctl = declare_dependency(link_with: lib_etcdctl, dependencies: [dep_cli, dep_etcd_client, dep_dns_query, cc_m])
 etcdctl_sources = files('advice.c', 'check_load.c', 'cmd_auth.c', 'cmd_check.c', 'cmd_endpoint.c', 'cmd_files.c', 'cmd_kv.c', 'cmd_lease.c',
   'cmd_lock.c', 'cmd_maintenance.c', 'cmd_member.c', 'cmd_mirror.c', 'cmd_misc.c', 'cmd_snapshot.c', 'cmd_txn.c', 'cmd_watch.c',
   'commands.c', 'ctl.c', 'discover.c', 'get_stream.c', 'get_v2.c', 'help.c', 'main.c', 'password.c', 'session.c',

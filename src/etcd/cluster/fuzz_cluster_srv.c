@@ -12,13 +12,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct srv found[SRV_MAX];
     cleanup_free char *list = NULL, *own = NULL;
     struct cluster c;
+    struct dns_message response;
     struct arena a;
     size_t n;
 
     if (!size)
         return 0;
     arena_init(&a, 1u << 17);
-    if (srv_parse(&a, slice_of(data + 1, size - 1), found, &n) == 0) {
+    if (dns_read(&a, slice_of(data + 1, size - 1), &response) == 0 &&
+        srv_read(&a, &response, found, &n) == 0) {
         for (size_t i = 0; i < n; i++)
             places[i] = (struct srv_place){found[i].target, found[i].port, false, i == data[0]};
         if (srv_members(places, n, "a", "http://h:1", &list, &own, NULL) == 0) {

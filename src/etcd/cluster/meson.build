@@ -8,4 +8,4 @@ foreach name : ['cluster', 'cluster_json', 'cluster_srv', 'member_id', 'version'
   unit_tests += [['etcd', name, files('test_' + name + '.c'), dep_etcd_cluster]]
 endforeach
 fuzz_targets += [['etcd', 'cluster', files('fuzz_cluster.c'), dep_etcd_cluster]]
-fuzz_targets += [['etcd', 'cluster_srv', files('fuzz_cluster_srv.c'), [dep_etcd_cluster, dep_srv]]]
+fuzz_targets += [['etcd', 'cluster_srv', files('fuzz_cluster_srv.c'), [dep_etcd_cluster, dep_dns_query]]]

@@ -29,7 +29,7 @@ TOOLS=(qemu-system-x86_64:qemu-system-x86 swtpm:swtpm swtpm_setup:swtpm-tools fl
     openssl:openssl strip:binutils "$HERE/stead-release:stead-release")
 # The libraries of stead's programs, and what the demo types. The packages of stead would bring the former.
 PACKAGES=(linux-image-cloud-amd64 busybox-static procps iproute2 openssl gpg libuv1 libnghttp2-14 liblmdb0 libprotobuf-c1 libyaml-0-2
-    libcurl4 libmariadb3 libpq5 libgpgme11 libpng16-16 libqrencode4 libsodium23 libarchive13)
+    libc-ares2 libcurl4 libmariadb3 libpq5 libgpgme11 libpng16-16 libqrencode4 libsodium23 libarchive13)
 # These would only make a boot slower.
 MASKED=(getty.target systemd-{resolved,timesyncd,binfmt,pstore,update-utmp,update-utmp-runlevel,network-generator}.service
     systemd-{modules-load,random-seed,user-sessions,remount-fs,tmpfiles-setup-dev}.service

@@ -1,5 +1,5 @@
 /*
- * acme_dns: the stub resolver of validations.
+ * acme_dns: the name lookups of validations.
  *
  * getaddrinfo(3) can neither be given a name server nor be interrupted, and strangers must not use
  * up the threads of io/lookup.h. Names are absolute, so no search domain applies.
