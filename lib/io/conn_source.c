@@ -20,6 +20,7 @@ struct source_check {
     struct reverse_names found; /* The names of addr. */
     uv_getnameinfo_t first;
     uv_work_t reverse;
+    struct lookup *forward;
 };
 
 /* An IPv4 address that came to a socket of both families. */
@@ -102,6 +103,7 @@ static void on_forward(void *ctx, struct addrinfo *found, const char *error)
     struct source_check *s = ctx;
     bool good = leads_to(found, s->addr);
 
+    s->forward = NULL;
     uv_freeaddrinfo(found);
     if (good)
         end(s, true);
@@ -114,7 +116,7 @@ static void look_up_next(struct source_check *s)
     while (s->conn && s->next < NAMES_MAX && s->names[s->next]) {
         const char *name = s->names[s->next++];
         if (*name != '*') {
-            lookup_start(s->server->conf.loop, name, 0, on_forward, s);
+            s->forward = lookup_start(s->server->conf.loop, name, 0, on_forward, s);
             return;
         }
     }
@@ -192,7 +194,13 @@ void conn_source_check(struct conn *c)
 
 void conn_source_forget(struct conn *c)
 {
-    if (c->source)
-        c->source->conn = NULL;
-    c->source = NULL;
+    struct source_check *s = take_ptr(&c->source);
+
+    if (!s)
+        return;
+    s->conn = NULL;
+    if (s->forward) {
+        lookup_cancel(s->forward);
+        end(s, false);
+    }
 }
