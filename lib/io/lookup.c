@@ -12,6 +12,7 @@ struct lookup {
     struct list node;
     char *host, *port;
     int type, result;
+    bool is_international;
     enum { WAITING, RUNNING, ABANDONED, FINISHED } state;
     struct addrinfo *found;
     uv_async_t wake;
@@ -41,6 +42,24 @@ static int resolve_numeric(const char *host, const char *port, int type, struct 
     const struct addrinfo hints = {.ai_socktype = type, .ai_flags = AI_NUMERICHOST};
 
     return resolve(host, port, hints, ret);
+}
+
+/* libuv converts the name to Punycode, which the C library does only in a UTF-8 locale. */
+static int resolve_international(const struct lookup *q, struct addrinfo **ret)
+{
+    const struct addrinfo hints = {.ai_socktype = q->type};
+    uv_getaddrinfo_t request = {0};
+    uv_loop_t loop = {0};
+    int r = uv_loop_init(&loop);
+
+    if (r == 0) {
+        r = uv_getaddrinfo(&loop, &request, NULL, q->host, q->port, &hints);
+        uv_loop_close(&loop);
+    }
+    *ret = request.addrinfo;
+    if (r == UV_EAI_NONAME || r == UV_EAI_NODATA)
+        return -EHOSTUNREACH;
+    return r < 0 ? -EREMOTEIO : 0;
 }
 
 /* This and the next three functions are called with the lock held. */
@@ -97,7 +116,10 @@ static void *run(void *first)
 {
     for (struct lookup *q = first; q;) {
         struct addrinfo *found;
-        const int r = resolve(q->host, q->port, (struct addrinfo){.ai_socktype = q->type}, &found);
+        const int r =
+            q->is_international
+                ? resolve_international(q, &found)
+                : resolve(q->host, q->port, (struct addrinfo){.ai_socktype = q->type}, &found);
 
         pthread_mutex_lock(&lock);
         q->found = found;
@@ -202,6 +224,8 @@ struct lookup *lookup_start(uv_loop_t *loop, const char *host, uint16_t port, lo
 
     *q = (struct lookup){.host = xstrdup(host), .type = SOCK_STREAM, .done = done, .ctx = ctx};
     q->port = xasprintf("%u", port);
+    for (const char *c = host; *c; c++)
+        q->is_international |= (uint8_t)*c > 0x7f;
     uv_async_init(loop, &q->wake, on_finished);
     q->wake.data = q;
     (void)resolve_numeric(host, q->port, q->type, &q->found);

@@ -27,7 +27,8 @@ const char *lookup_error(int code);
 
 /* It owns the list. If that is NULL, error is a static text that says why. */
 typedef void lookup_done(void *ctx, struct addrinfo *found, const char *error);
-/* Calls done later, on the loop. The result is valid until then, and has a handle on the loop. */
+/* Calls done later, on the loop. The result is valid until then, and has a handle on the loop.
+ * A host that is not ASCII is looked up in Punycode. */
 struct lookup *lookup_start(uv_loop_t *loop, const char *host, uint16_t port, lookup_done *done,
                             void *ctx);
 /* Frees the lookup, which may be NULL, without calling done. It is for the loop's thread. */

@@ -36,7 +36,7 @@ int getaddrinfo(const char *host, const char *port, const struct addrinfo *hints
             usleep(1000);
         held--;
     }
-    if (!strcmp(host, "failing"))
+    if (!strcmp(host, "failing") || strchr(host, '\303')) /* UTF-8 has to become Punycode. */
         return EAI_AGAIN;
     return strcmp(host, "unknown") ? real("127.0.0.9", port, hints, ret) : EAI_NONAME;
 }
@@ -129,6 +129,7 @@ static void a_loop_waits_for_neither_silent_nor_cancelled_lookups(void **state)
         slow[i] = lookup_start(&loop, "slow", 80, count_found, &cancelled);
         lookup_start(&loop, "known", 80, count_found, &found);
     }
+    lookup_start(&loop, "b\303\274ro.test", 80, count_found, &found);
     lookup_start(&loop, "unknown", 80, count_found, &found);
     lookup_start(&loop, "127.0.0.7", 80, count_found, &found);
     lookup_cancel(lookup_start(&loop, "127.0.0.7", 80, count_found, &cancelled));
@@ -137,7 +138,7 @@ static void a_loop_waits_for_neither_silent_nor_cancelled_lookups(void **state)
         lookup_cancel(slow[i]);
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(uv_loop_close(&loop), 0);
-    assert_int_equal(found, ARRAY_LEN(slow) + 1);
+    assert_int_equal(found, ARRAY_LEN(slow) + 2);
 
     silent = false;
     assert_int_equal(ask("slow", PATIENCE_NS), 0);
