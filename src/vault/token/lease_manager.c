@@ -315,16 +315,18 @@ static bool stopping(struct lease_manager *m)
 static int run_round(struct lease_manager *m, uint64_t *ret_next_ns)
 {
     struct round round = {.m = m};
-    int r = 0;
+    int buried, r;
 
     do
-        r = vault_internal(m->vault, bury_some, &round);
-    while (r == 0 && round.more && !stopping(m));
+        buried = vault_internal(m->vault, bury_some, &round);
+    while (buried == 0 && round.more && !stopping(m));
+    /* Leases expire even if a revoked token cannot be deleted, such as one with a damaged record.
+     */
     do
-        r = r < 0 ? r : vault_internal(m->vault, look_at_head, &round);
+        r = vault_internal(m->vault, look_at_head, &round);
     while (r == 0 && round.more && !stopping(m));
     *ret_next_ns = round.next_ns;
-    return r;
+    return buried ?: r;
 }
 
 /* --- life --------------------------------------------------------------------------------- */

@@ -232,6 +232,23 @@ static void a_damaged_token_does_not_protect_later_ones(void **state)
     assert_false(works(w, token));
 }
 
+static int doom_damaged_token(struct request *rq, void *ctx)
+{
+    return put_damaged_token(rq, ctx)
+               ?: view_put(&rq->root, SLICE_LIT("sys/token/doomed/0"), SLICE_LIT("1"));
+}
+
+static void a_damaged_revoked_token_does_not_stop_expiry(void **state)
+{
+    struct world *w = *state;
+
+    assert_int_equal(vault_internal(&w->v, doom_damaged_token, NULL), 0);
+    lease(w, w->root);
+    start_manager(w);
+    pass(w, 3600);
+    eventually(test_revoked == 1);
+}
+
 static void attempts_double_their_distance_and_give_up(void **state)
 {
     struct world *w = *state;
@@ -432,6 +449,7 @@ int main(void)
         IN_WORLD(prefixes_end_tokens_that_never_expire),
         IN_WORLD(a_prefix_may_end_the_caller_and_its_parent),
         IN_WORLD(a_damaged_token_does_not_protect_later_ones),
+        IN_WORLD(a_damaged_revoked_token_does_not_stop_expiry),
         IN_WORLD(attempts_double_their_distance_and_give_up),
         IN_WORLD(one_engine_that_is_down_is_no_ones_trouble),
         IN_WORLD(count_leases),

@@ -3,6 +3,8 @@
  *
  * getaddrinfo(3) can neither be given a name server nor be interrupted, and strangers must not use
  * up the threads of io/lookup.h. Names are absolute, so no search domain applies.
+ *
+ * A validation connects to the very address that it has resolved and checked.
  */
 #ifndef VAULT_ENGINE_PKI_ACME_ACME_DNS_H
 #define VAULT_ENGINE_PKI_ACME_ACME_DNS_H
