@@ -1,4 +1,4 @@
-#include "etcd-client/prefix_copy.h"
+#include "etcd-client/cache/prefix_copy.h"
 
 /* Takes the next line from the front of *in. */
 static struct slice take_line(struct slice *in)

@@ -4,9 +4,9 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "drill/drill.h"
-#include "drill/drill_limits.h"
-#include "drill/redact.h"
-#include "drill/tolerance.h"
+#include "drill/experiment/drill_limits.h"
+#include "drill/experiment/redact.h"
+#include "drill/experiment/tolerance.h"
 
 static PROVIDER((*const providers[])) = {
     [PROVIDER_PROCESS] = provider_process,  [PROVIDER_HTTP] = provider_http,

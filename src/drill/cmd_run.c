@@ -7,12 +7,12 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/utf8.h"
-#include "drill/drill_limits.h"
+#include "drill/experiment/drill_limits.h"
 #include "drill/load.h"
 #include "drill/lock.h"
-#include "drill/metrics.h"
-#include "drill/postmortem.h"
-#include "drill/redact.h"
+#include "drill/report/metrics.h"
+#include "drill/report/postmortem.h"
+#include "drill/experiment/redact.h"
 
 #define FREQUENCY_MIN_NS (10 * NS_PER_MS) /* Anything quicker would be a test of load. */
 

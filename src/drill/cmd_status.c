@@ -3,7 +3,7 @@
  */
 #include "base/duration.h"
 #include "base/utf8.h"
-#include "drill/drill_limits.h"
+#include "drill/experiment/drill_limits.h"
 #include "drill/lock.h"
 #include "drill/remote.h"
 

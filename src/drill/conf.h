@@ -5,7 +5,7 @@
 #define DRILL_CONF_H
 
 #include "base/opt.h"
-#include "drill/machines.h"
+#include "drill/experiment/machines.h"
 
 /* Chaos Toolkit has only the first two. */
 enum { EXIT_PASSED = 0, EXIT_NOT_PASSED = 1, EXIT_USAGE = 3, EXIT_UNDO_FAILED = 4 };

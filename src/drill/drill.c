@@ -7,8 +7,8 @@
 #include "base/clock.h"
 #include "base/rfc3339.h"
 #include "base/utf8.h"
-#include "drill/drill_limits.h"
-#include "drill/redact.h"
+#include "drill/experiment/drill_limits.h"
+#include "drill/experiment/redact.h"
 
 void drill_say(const struct drill *d, const char *fmt, ...)
 {

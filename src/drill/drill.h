@@ -10,8 +10,8 @@
 #include <stdatomic.h>
 
 #include "drill/conf.h"
-#include "drill/experiment.h"
-#include "drill/journal.h"
+#include "drill/experiment/experiment.h"
+#include "drill/report/journal.h"
 
 /* Chaos Toolkit's statuses. Any but the first ends the method. */
 enum drill_status { DRILL_COMPLETED, DRILL_FAILED, DRILL_ABORTED, DRILL_INTERRUPTED };

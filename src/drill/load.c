@@ -6,8 +6,8 @@
 #include "base/client_env.h"
 #include "base/utf8.h"
 #include "drill/drill.h"
-#include "drill/drill_limits.h"
-#include "drill/redact.h"
+#include "drill/experiment/drill_limits.h"
+#include "drill/experiment/redact.h"
 #include "vault-client/vault.h"
 
 static const char *setting(struct arena *a, const struct json *configuration, const char *name,

@@ -5,7 +5,7 @@
 #define DRILL_LOAD_H
 
 #include "drill/conf.h"
-#include "drill/experiment.h"
+#include "drill/experiment/experiment.h"
 
 /* name is a path, or the name of a drill that comes with stead. Also checks that its programs
  * exist. *ret_patterns are those for redact.h. Returns 0, or a negative code with a redacted

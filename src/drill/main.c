@@ -7,8 +7,8 @@
 #include "base/help.h"
 #include "base/utf8.h"
 #include "drill/conf.h"
-#include "drill/drill_limits.h"
-#include "drill/experiment.h"
+#include "drill/experiment/drill_limits.h"
+#include "drill/experiment/experiment.h"
 
 /* clang-format off */
 #define VARIABLE_FLAGS \

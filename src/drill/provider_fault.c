@@ -9,9 +9,9 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "drill/drill.h"
-#include "drill/drill_limits.h"
-#include "drill/fault_types.h"
-#include "drill/redact.h"
+#include "drill/experiment/drill_limits.h"
+#include "drill/experiment/fault_types.h"
+#include "drill/experiment/redact.h"
 #include "drill/remote.h"
 
 struct fault {

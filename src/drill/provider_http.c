@@ -7,7 +7,7 @@
 #include "base/clock.h"
 #include "base/percent.h"
 #include "drill/drill.h"
-#include "drill/drill_limits.h"
+#include "drill/experiment/drill_limits.h"
 #include "http-client/http.h"
 
 static const struct http_redirect_rules redirects = {.max = 30,

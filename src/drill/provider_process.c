@@ -12,7 +12,7 @@
 #include "base/process.h"
 #include "base/shell.h"
 #include "drill/drill.h"
-#include "drill/drill_limits.h"
+#include "drill/experiment/drill_limits.h"
 
 #define GRACE_NS (5 * NS_PER_S) /* An interrupted script gets this long to clean up. */
 

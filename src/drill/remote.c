@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 
 #include "base/clock.h"
-#include "drill/drill_limits.h"
+#include "drill/experiment/drill_limits.h"
 
 #define CONNECT_TIMEOUT_NS (20 * NS_PER_S)
 #define RETRY_NS           (16 * NS_PER_S) /* An undo tries up to five logins in this time. */

@@ -5,7 +5,7 @@
 
 #include "base/clock.h"
 #include "drill/drill.h"
-#include "drill/timing.h"
+#include "drill/report/timing.h"
 
 static const char *const status_names[] = {"completed", "failed", "aborted", "interrupted"};
 

@@ -10,7 +10,7 @@
 #include <uv.h>
 
 #include "flannel/entries.h"
-#include "flannel/table.h"
+#include "flannel/model/table.h"
 #include "flannel/uplink.h"
 #include "net/link.h"
 

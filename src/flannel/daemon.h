@@ -9,7 +9,7 @@
 #ifndef FLANNEL_DAEMON_H
 #define FLANNEL_DAEMON_H
 
-#include "etcd-client/prefix_cache.h"
+#include "etcd-client/cache/prefix_cache.h"
 #include "flannel/firewall.h"
 #include "flannel/holder.h"
 #include "io/daemon.h"

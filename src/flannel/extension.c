@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "flannel/backend.h"
-#include "flannel/command.h"
+#include "flannel/model/command.h"
 
 /* Escaping can make JSON six times as long, and the lease has to hold it. */
 #define OUTPUT_MAX ((LEASE_VALUE_MAX - 512) / 6)

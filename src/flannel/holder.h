@@ -9,7 +9,7 @@
 #define FLANNEL_HOLDER_H
 
 #include "flannel/backend.h"
-#include "flannel/choose.h"
+#include "flannel/model/choose.h"
 
 struct holder {
     struct host *host;

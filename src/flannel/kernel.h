@@ -14,7 +14,7 @@
 #define FLANNEL_KERNEL_H
 
 #include "flannel/entries.h"
-#include "flannel/network.h"
+#include "flannel/model/network.h"
 #include "net/nl.h"
 
 /* `ip route show proto 70` lists the routes. iproute2 has no name for this number. */

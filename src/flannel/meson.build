@@ -1,12 +1,12 @@
 # Sources of flanneld, which is made in bin/. The CNI plugin is in src/rkt/net/plugins.
 flannel_deps = [dep_etcd_client, dep_net, dep_template_regex]
-lib_flannel = static_library('flannel_core', 'backend.c', 'choose.c', 'command.c', 'daemon.c', 'entries.c', 'extension.c',
-  'firewall.c', 'holder.c', 'kernel.c', 'lease.c', 'network.c', 'options.c', 'reconcile.c', 'routed.c', 'status.c',
-  'subnet_file.c', 'table.c', 'udp.c', 'uplink.c', 'uplink_history.c', 'vxlan.c', 'wireguard.c', 'wireguard_msg.c',
+lib_flannel = static_library('flannel_core', 'backend.c', 'model/choose.c', 'model/command.c', 'daemon.c', 'entries.c', 'extension.c',
+  'firewall.c', 'holder.c', 'kernel.c', 'model/lease.c', 'model/network.c', 'options.c', 'reconcile.c', 'routed.c', 'status.c',
+  'subnet_file.c', 'model/table.c', 'udp.c', 'uplink.c', 'uplink_history.c', 'vxlan.c', 'wireguard.c', 'wireguard_msg.c',
   include_directories: inc, dependencies: flannel_deps)
 dep_flannel = declare_dependency(link_with: lib_flannel, dependencies: flannel_deps)
 
-fuzz_targets += [['flannel', 'flannel_keys', files('fuzz_keys.c'), dep_flannel]]
+fuzz_targets += [['flannel', 'flannel_keys', files('model/fuzz_keys.c'), dep_flannel]]
 foreach name : ['choose', 'lease', 'network']
-  unit_tests += [['flannel', 'flannel_' + name, files('test_' + name + '.c'), dep_flannel]]
+  unit_tests += [['flannel', 'flannel_' + name, files('model/test_' + name + '.c'), dep_flannel]]
 endforeach

@@ -4,7 +4,7 @@
 
 #include "base/opt.h"
 #include "etcd-client/kv.h"
-#include "flannel/network.h"
+#include "flannel/model/network.h"
 
 #define FLANNELD "flanneld" /* The component in the log. */
 

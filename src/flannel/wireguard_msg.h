@@ -2,7 +2,7 @@
 #ifndef FLANNEL_WIREGUARD_MSG_H
 #define FLANNEL_WIREGUARD_MSG_H
 
-#include "flannel/lease.h"
+#include "flannel/model/lease.h"
 #include "net/nl.h"
 
 #define WG_MSG_MAX 512 /* The longest request, for a peer with two subnets, has 260 bytes. */

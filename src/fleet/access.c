@@ -1,9 +1,9 @@
 #include "fleet/access.h"
 
-#include "fleet/etcd.h"
+#include "fleet/client/etcd.h"
 #include "fleet/identity.h"
 #include "fleet/registry.h"
-#include "fleet/vault.h"
+#include "fleet/client/vault.h"
 
 #define DESCRIPTION "made by stead init"
 

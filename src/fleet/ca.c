@@ -5,11 +5,11 @@
 #include "crypto/x509/csr.h"
 #include "crypto/x509/issue.h"
 #include "fleet/access.h"
-#include "fleet/api.h"
+#include "fleet/client/api.h"
 #include "fleet/identity.h"
-#include "fleet/prover.h"
-#include "fleet/trust.h"
-#include "fleet/vault.h"
+#include "fleet/trust/prover.h"
+#include "fleet/trust/trust.h"
+#include "fleet/client/vault.h"
 
 /* 2026-01-01. A CA from a clock that has not been set would expire as soon as it is. */
 #define DATE_MIN_S INT64_C(1767225600)

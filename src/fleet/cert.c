@@ -9,8 +9,8 @@
 #include "crypto/pkey.h"
 #include "crypto/x509/issue.h"
 #include "fleet/ca.h"
-#include "fleet/status.h"
-#include "fleet/unit.h"
+#include "fleet/status/status.h"
+#include "fleet/client/unit.h"
 
 #define NO_END_S     INT64_C(253402300799) /* 99991231235959Z, as RFC 5280, 4.1.2.5, has it. */
 #define LOCK_WAIT_MS 60000                 /* The holder may be asking several servers. */

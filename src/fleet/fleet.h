@@ -8,7 +8,7 @@
 #ifndef FLEET_FLEET_H
 #define FLEET_FLEET_H
 
-#include "fleet/roster.h"
+#include "fleet/core/roster.h"
 
 /* The stage is recorded before a command changes anything else, so typing it again continues it.
  *

@@ -5,10 +5,10 @@
 #include "base/file.h"
 #include "fleet/access.h"
 #include "fleet/ca.h"
-#include "fleet/etcd.h"
+#include "fleet/client/etcd.h"
 #include "fleet/identity.h"
 #include "fleet/registry.h"
-#include "fleet/vault.h"
+#include "fleet/client/vault.h"
 
 /* It keeps vault's keys in memory until the founding is complete, for a command that is typed
  * again. */

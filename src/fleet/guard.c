@@ -4,11 +4,11 @@
 #include <fnmatch.h>
 
 #include "base/file.h"
-#include "fleet/etcd.h"
+#include "fleet/client/etcd.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
-#include "fleet/unit.h"
-#include "fleet/vault.h"
+#include "fleet/client/unit.h"
+#include "fleet/client/vault.h"
 #include "wire/config/hcl.h"
 
 #define FINDING_FILE  RUN_DIR "/%s-finding"

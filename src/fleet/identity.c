@@ -1,6 +1,6 @@
 #include "fleet/identity.h"
 
-#include "fleet/api.h"
+#include "fleet/client/api.h"
 
 const struct identity identities[] = {
     {"agent", .common_name = AGENT_COMMON_NAME, .servers_only = true, .serves = true,

@@ -5,7 +5,7 @@
 #ifndef FLEET_IDENTITY_H
 #define FLEET_IDENTITY_H
 
-#include "fleet/roster.h"
+#include "fleet/core/roster.h"
 
 #define VAULT_ETCD_PREFIX    "/stead/vault/"
 #define KUBE_API_COMMON_NAME "stead:kube-apiserver"

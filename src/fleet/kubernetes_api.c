@@ -1,7 +1,7 @@
 /* The fleet's requests to Kubernetes' API servers. */
 #include "fleet/kubernetes.h"
 
-#include "fleet/https.h"
+#include "fleet/client/https.h"
 #include "fleet/identity.h"
 #include "kube/api.h"
 

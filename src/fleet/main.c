@@ -5,8 +5,8 @@
 #include "base/beside.h"
 #include "base/help.h"
 #include "crypto/locked.h"
-#include "fleet/command.h"
-#include "fleet/unit.h"
+#include "fleet/cmd/command.h"
+#include "fleet/client/unit.h"
 
 /* clang-format off */
 static const struct command *const commands[] = {

@@ -1,10 +1,10 @@
 #include "fleet/membership.h"
 
 #include "fleet/access.h"
-#include "fleet/etcd.h"
+#include "fleet/client/etcd.h"
 #include "fleet/kubernetes.h"
 #include "fleet/registry.h"
-#include "fleet/vault.h"
+#include "fleet/client/vault.h"
 
 #define STEP_DOWN_WAIT_S 5 /* vault gives its requests two seconds to end. */
 

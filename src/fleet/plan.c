@@ -3,8 +3,8 @@
 #include <stdarg.h>
 
 #include "base/clock.h"
-#include "fleet/etcd.h"
-#include "fleet/unit.h"
+#include "fleet/client/etcd.h"
+#include "fleet/client/unit.h"
 
 #define STEP_WAIT_S 60
 #define QUIET_NS    (3 * NS_PER_S) /* After this long, a step says what it waits for. */

@@ -1,6 +1,6 @@
 #include "fleet/reboots.h"
 
-#include "fleet/merge.h"
+#include "fleet/core/merge.h"
 
 #define LINE "\n      "
 

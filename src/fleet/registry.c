@@ -1,7 +1,7 @@
 #include "fleet/registry.h"
 
 #include "crypto/x509/read.h"
-#include "fleet/etcd.h"
+#include "fleet/client/etcd.h"
 
 #define SETTINGS_KEY   REGISTRY_PREFIX "settings"
 #define MACHINE_PREFIX REGISTRY_PREFIX "machines/"

@@ -8,8 +8,8 @@
 #ifndef FLEET_REGISTRY_H
 #define FLEET_REGISTRY_H
 
-#include "fleet/quorum.h"
-#include "fleet/token.h"
+#include "fleet/core/quorum.h"
+#include "fleet/core/token.h"
 #include "fleet/fleet.h"
 
 #define REGISTRY_PREFIX "/stead/fleet/"

@@ -3,8 +3,8 @@
 #include <sys/stat.h>
 
 #include "fleet/cert.h"
-#include "fleet/host.h"
-#include "fleet/unit.h"
+#include "fleet/client/host.h"
+#include "fleet/client/unit.h"
 
 const struct service *service_find(const char *name)
 {

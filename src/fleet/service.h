@@ -8,7 +8,7 @@
 #ifndef FLEET_SERVICE_H
 #define FLEET_SERVICE_H
 
-#include "fleet/merge.h"
+#include "fleet/core/merge.h"
 #include "fleet/plan.h"
 
 struct service {

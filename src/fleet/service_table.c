@@ -1,7 +1,7 @@
 /* The table of services, and the settings that each gets. */
 #include "fleet/service.h"
 
-#include "fleet/etcd.h"
+#include "fleet/client/etcd.h"
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
 #include "fleet/reboots.h"

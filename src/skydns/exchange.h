@@ -10,7 +10,7 @@
 
 #include <uv.h>
 
-#include "skydns/address.h"
+#include "skydns/zone/address.h"
 #include "wire/dns/message.h"
 
 struct exchange;

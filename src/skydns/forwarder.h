@@ -10,7 +10,7 @@
 
 #include <uv.h>
 
-#include "skydns/respond.h"
+#include "skydns/respond/respond.h"
 
 struct forwarder;
 

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "crypto/digest.h"
-#include "skydns/scratch.h"
+#include "skydns/zone/scratch.h"
 
 /* New signatures for UDP and for TCP may each take a quarter of the time, and so much at once. Half
  * of UDP's is kept for clients with a valid cookie, whom a flood from forged addresses then leaves

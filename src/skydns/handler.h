@@ -6,7 +6,7 @@
 #define SKYDNS_HANDLER_H
 
 #include "base/clock.h"
-#include "skydns/counters.h"
+#include "skydns/respond/counters.h"
 #include "skydns/forwarder.h"
 #include "skydns/hidden.h"
 

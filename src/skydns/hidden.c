@@ -5,7 +5,7 @@
 #include "crypto/digest.h"
 #include "etcd-client/key_entry.h"
 #include "etcd-client/v2.h"
-#include "skydns/lru.h"
+#include "skydns/zone/lru.h"
 
 #define FRESH_NS          NS_PER_S       /* A result or a failure stands for so long. */
 #define WAIT_MAX_NS       (3 * NS_PER_S) /* By then a client has asked again. */

@@ -13,7 +13,7 @@
 
 #include "base/list.h"
 #include "etcd-client/client.h"
-#include "skydns/zone.h"
+#include "skydns/zone/zone.h"
 
 struct hidden;
 

@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/notify.h"
 #include "base/process.h"
-#include "skydns/scratch.h"
+#include "skydns/zone/scratch.h"
 
 /* For the configuration at the start, leases and hidden keys. A stop may have to wait this long. */
 #define ETCD_TIMEOUT_NS NS_PER_S

@@ -5,10 +5,10 @@
 #ifndef SKYDNS_SERVER_H
 #define SKYDNS_SERVER_H
 
-#include "etcd-client/prefix_cache.h"
+#include "etcd-client/cache/prefix_cache.h"
 #include "io/daemon.h"
 #include "io/server.h"
-#include "skydns/kube_client.h"
+#include "skydns/kube/kube_client.h"
 #include "skydns/leases.h"
 #include "skydns/sockets.h"
 

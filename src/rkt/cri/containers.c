@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "crypto/digest.h"
 #include "rkt/cri/container_spec.h"
-#include "rkt/cri/images.h"
+#include "rkt/cri/image/images.h"
 #include "rkt/cri/in_vm.h"
 #include "rkt/engine/change.h"
 #include "rkt/engine/control.h"

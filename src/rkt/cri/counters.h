@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 #include "rkt/cri/pods.h"
-#include "rkt/vm/usage.h"
+#include "rkt/vm/protocol/usage.h"
 
 #define COUNTERS_MAX (1 << 20) /* bytes of a file, such as a list of 16,384 processes */
 

@@ -5,7 +5,7 @@
 
 #include "base/process.h"
 #include "rkt/cri/container_spec.h"
-#include "rkt/cri/stream_fd.h"
+#include "rkt/cri/stream/stream_fd.h"
 
 #define SHARES_PER_CPU 1024
 

@@ -13,10 +13,10 @@
 #include "io/unix_socket.h"
 #include "rkt/cri/calls.h"
 #include "rkt/cri/in_vm.h"
-#include "rkt/cri/images.h"
+#include "rkt/cri/image/images.h"
 #include "rkt/cri/job.h"
 #include "rkt/cri/metrics.h"
-#include "rkt/cri/streams.h"
+#include "rkt/cri/stream/streams.h"
 #include "rkt/engine/guard.h"
 #include "rkt/store/tree.h"
 

@@ -8,7 +8,7 @@
 #define RKT_VM_FORWARD_H
 
 #include "rkt/engine/engine.h"
-#include "rkt/vm/mux.h"
+#include "rkt/vm/protocol/mux.h"
 
 /* On the host, connects the stream socket that is the standard input to the port in argv. The first
  * byte that it writes there is 0, or the errno of the failure. Returns 0 or a negative code. */

@@ -7,7 +7,7 @@
 #include <sys/socket.h>
 
 #include "base/file.h"
-#include "rkt/vm/usage.h"
+#include "rkt/vm/protocol/usage.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

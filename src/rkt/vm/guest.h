@@ -11,7 +11,7 @@
 #include <sys/resource.h>
 
 #include "rkt/engine/run_internal.h"
-#include "rkt/vm/mux.h"
+#include "rkt/vm/protocol/mux.h"
 #include "rkt/vm/nic.h"
 
 #define GUEST_INIT    "/rkt-guest-init"

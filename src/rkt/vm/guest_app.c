@@ -9,7 +9,7 @@
 #include "rkt/engine/load.h"
 #include "rkt/vm/guest_pod.h"
 #include "rkt/vm/session.h"
-#include "rkt/vm/usage.h"
+#include "rkt/vm/protocol/usage.h"
 
 struct guest_app {
     struct mux *mux;

@@ -16,7 +16,7 @@
 #include "rkt/engine/signals.h"
 #include "rkt/vm/guest_app.h"
 #include "rkt/vm/stand_in.h"
-#include "rkt/vm/usage.h"
+#include "rkt/vm/protocol/usage.h"
 
 #define UPDATE_WAIT_NS (30 * NS_PER_S) /* The app's output and a stop wait for so long at most. */
 

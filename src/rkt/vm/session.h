@@ -10,7 +10,7 @@
 #include <stdnoreturn.h>
 
 #include "rkt/engine/run_internal.h"
-#include "rkt/vm/mux.h"
+#include "rkt/vm/protocol/mux.h"
 
 /* Each kind has a socket and a limit of its own, so that none holds up another. */
 enum session_kind { SESSION_COMMAND, SESSION_APP, SESSION_FORWARD, SESSION_KINDS };

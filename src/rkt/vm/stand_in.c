@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "rkt/vm/session.h"
-#include "rkt/vm/usage.h"
+#include "rkt/vm/protocol/usage.h"
 
 #define BIT(kind) (1U << (kind))
 

@@ -10,7 +10,7 @@
 #ifndef RKT_VM_STAND_IN_H
 #define RKT_VM_STAND_IN_H
 
-#include "rkt/vm/mux.h"
+#include "rkt/vm/protocol/mux.h"
 
 struct stand_in_conf {
     int stdio[3]; /* Each may be -1. With a terminal, the output is its slave side. */

@@ -11,7 +11,7 @@
 #define VAULT_IMPORT_DESTINATION_ETCD_H
 
 #include "vault/cluster/conf.h"
-#include "vault/import/progress.h"
+#include "vault/import/source/progress.h"
 #include "vault/store/store.h"
 
 /* Returns 0 if the prefix may be filled; ERR_IN_USE if a node has the lock; -EEXIST if it has keys

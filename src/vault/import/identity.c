@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "vault/core/names.h"
 #include "vault/identity/restore.h"
-#include "vault/import/snappy.h"
+#include "vault/import/source/snappy.h"
 
 #define ENTITIES      "packer/buckets/"
 #define GROUPS        "packer/group/buckets/"

@@ -1,7 +1,7 @@
 #include "vault/import/importers.h"
 
 #include "vault/import/access.h"
-#include "vault/import/engines.h"
+#include "vault/import/engines/engines.h"
 
 /* clang-format off */
 const struct importer importers[] = {

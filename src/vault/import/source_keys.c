@@ -3,7 +3,7 @@
 #include "base/base64.h"
 #include "base/hex.h"
 #include "crypto/locked.h"
-#include "vault/import/proto.h"
+#include "vault/import/source/proto.h"
 #include "vault/store/keyring.h"
 
 #define KEYS_ARENA_BYTES (64u << 20) /* A key ring of many thousands of terms, parsed. */

@@ -6,7 +6,7 @@
 #define VAULT_IMPORT_SOURCE_KEYS_H
 
 #include "vault/import/import.h"
-#include "vault/import/source.h"
+#include "vault/import/source/source.h"
 #include "vault/seal/shares.h"
 
 struct source_seal {

@@ -9,7 +9,7 @@
 
 #include <openssl/ssl.h>
 
-#include "vulcand/proxy/buffer.h"
+#include "vulcand/proxy/codec/buffer.h"
 #include "vulcand/proxy/scheduler.h"
 
 /* Writers wait while this much is unsent. It is also what one read asks for. */

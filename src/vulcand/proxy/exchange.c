@@ -7,7 +7,7 @@
 #include "vulcand/proxy/exchange.h"
 
 #include "base/log.h"
-#include "vulcand/proxy/forward.h"
+#include "vulcand/proxy/codec/forward.h"
 #include "vulcand/proxy/pool.h"
 
 #define PARTS_PER_RUN   64                /* Tiny chunks must not keep other connections waiting. */

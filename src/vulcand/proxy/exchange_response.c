@@ -1,6 +1,6 @@
 /* exchange_response: what a client gets, which is a server's response or one of our own. */
 #include "vulcand/proxy/exchange.h"
-#include "vulcand/proxy/forward.h"
+#include "vulcand/proxy/codec/forward.h"
 
 #define INTERIM_MAX 16 /* 1xx responses before the final one; more would never time out */
 

@@ -8,7 +8,7 @@
 #define VULCAND_PROXY_H1_STREAM_H
 
 #include "vulcand/proxy/channel.h"
-#include "vulcand/proxy/h1_codec.h"
+#include "vulcand/proxy/codec/h1_codec.h"
 #include "vulcand/proxy/stream.h"
 
 struct h1_stream {

@@ -4,7 +4,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "vulcand/proxy/h2_fields.h"
+#include "vulcand/proxy/codec/h2_fields.h"
 #include "vulcand/proxy/h2_session.h"
 
 struct h2_session {

@@ -9,7 +9,7 @@
 #ifndef VULCAND_PROXY_STREAM_H
 #define VULCAND_PROXY_STREAM_H
 
-#include "vulcand/proxy/head.h"
+#include "vulcand/proxy/codec/head.h"
 #include "vulcand/proxy/scheduler.h"
 
 struct stream;

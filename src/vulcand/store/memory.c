@@ -1,7 +1,7 @@
 /* memory: the engine memng, whose keys last as long as the process. */
 #include <pthread.h>
 
-#include "etcd-client/prefix_cache.h"
+#include "etcd-client/cache/prefix_cache.h"
 #include "vulcand/store/engine.h"
 
 #define EXPIRY_CHECK_MS 250

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/notify.h"
-#include "etcd-client/prefix_cache.h"
+#include "etcd-client/cache/prefix_cache.h"
 #include "vulcand/store/engine.h"
 
 /* A request of the API fails after these times if etcd is away. */

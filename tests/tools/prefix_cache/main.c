@@ -1,6 +1,7 @@
 /*
- * cache-prefix PREFIX [NAME=VALUE]...: prints what etcd-client/prefix_cache.h reports, one line
- * each, for tests/tools/test_prefix_cache.py. SIGUSR1 prints the copy and SIGTERM closes the cache.
+ * cache-prefix PREFIX [NAME=VALUE]...: prints what etcd-client/cache/prefix_cache.h reports, one
+ * line each, for tests/tools/test_prefix_cache.py. SIGUSR1 prints the copy and SIGTERM closes the
+ * cache.
  *
  * The settings are endpoint (repeated), user, cacert, cert, key, v2, keys_max, bytes_max,
  * heartbeat_ms, timeout_ms, quiet (print no keys) and close_at (close within the callback for this
@@ -11,7 +12,7 @@
 #include <sys/resource.h>
 #include <uv.h>
 
-#include "etcd-client/prefix_cache.h"
+#include "etcd-client/cache/prefix_cache.h"
 
 #define ENDPOINTS_MAX 8
 

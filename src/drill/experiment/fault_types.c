@@ -1,0 +1,156 @@
+#include "drill/experiment/fault_types.h"
+
+#include <ctype.h>
+
+#include "base/clock.h"
+
+/* It is larger than any disk, and leaves the shell's arithmetic some room. */
+#define FILL_BYTES_MAX (INT64_C(1) << 60)
+#define FILL_BYTES_MIN (INT64_C(1) << 16) /* No file system has larger blocks. */
+
+/* Without these characters a name is neither a flag nor a pattern that matches several units. */
+static int name_argument(struct arena *a, UNUSED const struct experiment *x,
+                         const struct activity *act, struct json *list, struct err *e)
+{
+    const struct json *name = json_get(act->settings, act->fault->key);
+
+    for (size_t i = 0; i < name->text.n; i++)
+        if (!isalnum(name->text.p[i]) && (i == 0 || !strchr("-_.:@\\", name->text.p[i])))
+            return document_fail(e, name, "this is not the name of a %s", act->fault->key);
+    json_add(list, json_clone(a, name));
+    return 0;
+}
+
+static int server_argument(struct arena *a, UNUSED const struct experiment *x,
+                           const struct activity *act, struct json *list, UNUSED struct err *e)
+{
+    json_add(list, json_fmt(a, "stead-%s", act->fault->of ?: "vault"));
+    return 0;
+}
+
+static int link_arguments(struct arena *a, const struct experiment *x, const struct activity *act,
+                          struct json *list, struct err *e)
+{
+    const struct json *peers = document_get(act->settings, "peers");
+
+    json_add(list, json_cstr(a, act->machine.target));
+    json_each (peer, document_words(a, peers)) {
+        const char *address = machine_address(a, &x->roster, document_text(a, peer));
+
+        if (!address)
+            return document_fail(e, peers,
+                                 "'%s' is neither a machine of the fleet nor an IP address",
+                                 document_text(a, peer));
+        /* Packets never have an IPv4-mapped address. */
+        const bool mapped = strncasecmp(address, "::ffff:", 7) == 0 && strchr(address, '.');
+        json_add(list, json_cstr(a, mapped ? strrchr(address, ':') + 1 : address));
+    }
+    if (json_get(act->settings, "peers") && list->n < 2)
+        return document_fail(e, json_get(act->settings, "peers"),
+                             "'peers' is empty; leave it out to cut all links");
+    return 0;
+}
+
+/* Returns the bytes of a text such as "512M", or -1. */
+static int64_t parse_size(const char *text)
+{
+    static const char units[] = "KMGT";
+    char *end;
+    int64_t size = strtoll(text, &end, 10);
+    const char *unit = *end ? strchr(units, toupper((unsigned char)*end)) : NULL;
+    int shift = unit ? 10 * (int)(unit - units + 1) : 0;
+
+    if (unit)
+        end += strcmp(end + 1, "iB") == 0 ? 3 : 1;
+    return *end || size < 0 || size > FILL_BYTES_MAX >> shift ? -1 : size << shift;
+}
+
+static int disk_arguments(struct arena *a, UNUSED const struct experiment *x,
+                          const struct activity *act, struct json *list, struct err *e)
+{
+    const struct json *path = json_get(act->settings, "path"),
+                      *size = json_get(act->settings, "size");
+    int64_t bytes = size ? parse_size(document_text(a, size)) : FILL_BYTES_MAX;
+
+    if (path->text.p[0] != '/' || memchr(path->text.p, '\n', path->text.n))
+        return document_fail(e, path, "'path' must be an absolute path");
+    if (bytes < FILL_BYTES_MIN)
+        return document_fail(e, size,
+                             "'size' must be bytes or a size like 512M or 2G, from 64K up");
+    json_add(list, json_clone(a, path));
+    json_add(list, json_fmt(a, "%lld", (long long)bytes));
+    return 0;
+}
+
+/* clang-format off */
+#define COMMON     {"type", IS_TEXT, true}, {"fault", IS_TEXT, true}, {"duration", IS_DURATION, true}
+#define ON_MACHINE COMMON, {"machine", IS_TEXT, true}
+#define OF(what)   .key = (what), .arguments = name_argument, .members = {ON_MACHINE, {what, IS_TEXT, true}}
+#define LEADER(of_, script) .key = "of", .of = (of_), .find_leader = (script), .arguments = server_argument, \
+                            .members = {COMMON, {"of", IS_TEXT, true}}
+
+static const struct fault_type types[] = {
+    {"stop",        .check = "service_check_stop",    .cause = "service_stop",   .undo = "service_start_with_triggers", OF("service")},
+    {"kill",        .check = "service_check_kill",    .cause = "service_kill",   .undo = "service_start", OF("service")},
+    {"kill",        .check = "pod_check_kill",        .cause = "pod_kill",       .undo = "service_start", OF("pod")},
+    {"freeze",      .check = "service_check_freeze",  .cause = "service_freeze", .undo = "service_thaw",  OF("service")},
+    {"freeze",      .check = "pod_check_freeze",      .cause = "pod_freeze",     .undo = "pod_thaw",      OF("pod")},
+    {"stop-leader", .check = "service_check_stop",    .cause = "service_stop",   .undo = "service_start_with_triggers", LEADER("etcd", "etcd_is_leader")},
+    {"stop-leader", .check = "service_check_stop",    .cause = "service_stop",   .undo = "service_start_with_triggers", LEADER("vault", "vault_is_leader")},
+    {"seal-vault",  .check = "vault_check_seal",      .cause = "vault_seal",     .undo = "vault_unseal",
+     .find_leader = "vault_is_leader", .arguments = server_argument, .members = {COMMON, {"token", IS_TEXT, true}}},
+    {"cut-link",    .check = "link_check",            .cause = "link_cut",       .undo = "link_restore",
+     .arguments = link_arguments, .members = {ON_MACHINE, {"peers", IS_LIST | IS_TEXT, false}}},
+    {"fill-disk",   .check = "disk_check",            .cause = "disk_fill",      .undo = "disk_free",
+     .arguments = disk_arguments, .members = {ON_MACHINE, {"path", IS_TEXT, true}, {"size", IS_NUMBER | IS_TEXT, false}}},
+};
+/* clang-format on */
+
+static int find_type(const struct json *settings, const struct fault_type **ret, struct err *e)
+{
+    const struct fault_type *named = NULL;
+
+    for (const struct fault_type *t = types; t < types + ARRAY_LEN(types); t++) {
+        if (!slice_eq_str(json_get_str(settings, "fault"), t->name))
+            continue;
+        named = t;
+        if (!t->key || (document_get(settings, t->key) &&
+                        (!t->of || slice_eq_str(json_get_str(settings, t->key), t->of)))) {
+            *ret = t;
+            return 0;
+        }
+    }
+    if (!named)
+        return document_fail(e, json_get(settings, "fault") ?: settings,
+                             "'fault' is stop, kill, freeze, stop-leader, seal-vault, cut-link or "
+                             "fill-disk");
+    return document_fail(e, settings, "the fault %s needs %s", named->name,
+                         named->of                        ? "'of', which is etcd or vault"
+                         : strcmp(named->key, "pod") == 0 ? "'service' or 'pod'"
+                                                          : "'service'");
+}
+
+int fault_load(struct arena *a, const struct experiment *x, struct activity *act, struct err *e)
+{
+    const struct json *s = act->settings, *machine = document_get(s, "machine");
+    struct json *arguments = json_arr(a);
+    int r = arguments ? find_type(s, &act->fault, e) : ERR_LIMIT;
+
+    r = r ?: document_check(s, act->fault->members, "this fault", e);
+    r = r ?: document_duration(s, "duration", &act->duration_ns, e);
+    if (r < 0)
+        return r;
+    if (act->duration_ns < NS_PER_S)
+        return document_fail(e, json_get(s, "duration"), "a fault lasts at least one second");
+    if (!x->machines.n)
+        return document_fail(e, s, "an experiment with faults has to name its 'machines'");
+    if (machine &&
+        (machine_resolve(a, &x->roster, document_text(a, machine), &act->machine, e) < 0 ||
+         machines_permit(&x->machines, &act->machine, e) < 0))
+        return document_fail(e, machine, "%s", e->msg);
+    /* A token is a secret, wherever it has come from. */
+    if (document_get(s, "token"))
+        json_add(x->variables.secrets, json_clone(a, json_get(s, "token")));
+    act->fault_arguments = arguments;
+    return act->fault->arguments(a, x, act, arguments, e);
+}

@@ -1,0 +1,264 @@
+/*
+ * stead-fleet agent: the daemon on each machine of a fleet.
+ *
+ * The event loop has the sockets and the proxies, and never waits. Requests and the periodic work
+ * run as tasks on other threads. The agent keeps nothing that its files do not have, so it has no
+ * orderly end, and a signal may stop it at any moment.
+ */
+#include "fleet/agent/agent_internal.h"
+
+#include <malloc.h>
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/notify.h"
+#include "fleet/cmd/command.h"
+#include "fleet/client/host.h"
+#include "fleet/identity.h"
+#include "fleet/agent/reconcile.h"
+#include "fleet/client/unit.h"
+#include "fleet/status/usage_file.h"
+#include "fleet/client/vault.h"
+#include "io/tls.h"
+
+/* With 1,000 workers and three servers, each server gets 33 requests a second. */
+static const uint64_t period_ms[] = {[ROLE_WORKER] = 10000, [ROLE_SERVER] = 2000};
+/* A server that is off costs a client this long, and is then passed over for a while. */
+#define PROXY_DIAL_MS  600
+#define PROXY_RETRY_NS (10 * NS_PER_S)
+
+static bool takes_etcd_clients(const struct machine *m)
+{
+    return m->voter && !m->removing;
+}
+
+static bool takes_vault_clients(const struct machine *m)
+{
+    return !m->sealed && !m->removing;
+}
+
+static bool stays(const struct machine *m)
+{
+    return !m->removing;
+}
+
+static bool is_any(const struct machine *m)
+{
+    return true;
+}
+
+static void aim(struct proxy *p, const struct roster *roster, uint16_t port,
+                bool (*fits)(const struct machine *m))
+{
+    size_t n = 0;
+
+    roster_each_server (m, roster) {
+        if (!fits(m) || n == TCP_PROXY_ENDPOINTS_MAX)
+            continue;
+        snprintf(p->conf.endpoints[n].host, sizeof p->conf.endpoints[n].host, "%s", m->address);
+        p->conf.endpoints[n++].port = port;
+    }
+    p->conf.nendpoints = n;
+}
+
+static void aim_proxies(struct agent *agent)
+{
+    const struct roster *roster = &agent->view.roster;
+
+    aim(&agent->etcd, roster, PORT_ETCD, takes_etcd_clients);
+    aim(&agent->vault, roster, PORT_VAULT, takes_vault_clients);
+    aim(&agent->kubernetes, roster, PORT_KUBE_API, stays);
+    /* A server's own refusal tells a client more than a closed connection. */
+    if (agent->etcd.conf.nendpoints == 0)
+        aim(&agent->etcd, roster, PORT_ETCD, is_any);
+    if (agent->vault.conf.nendpoints == 0)
+        aim(&agent->vault, roster, PORT_VAULT, is_any);
+}
+
+static int load(struct agent *agent, struct err *e)
+{
+    struct fleet fresh;
+
+    fleet_init(&fresh);
+    int r = fleet_load(&fresh, e);
+    if (r == 0 && fresh.stage == STAGE_NONE)
+        r = fleet_load_member(&fresh, ROLE_WORKER, e);
+    fleet_deinit(r < 0 ? &fresh : &agent->view);
+    if (r < 0)
+        return r;
+    agent->view = fresh;
+    aim_proxies(agent);
+    return 0;
+}
+
+void agent_reload(struct agent *agent)
+{
+    const struct stat *old = &agent->roster_stat;
+    struct stat st = {0};
+    struct err e = {0};
+
+    if (stat(ROSTER_FILE, &st) == 0 &&
+        (st.st_ino != old->st_ino || st.st_size != old->st_size ||
+         st.st_mtim.tv_sec != old->st_mtim.tv_sec || st.st_mtim.tv_nsec != old->st_mtim.tv_nsec)) {
+        agent->roster_stat = st;
+        if (load(agent, &e) < 0)
+            log_warn("agent", "the old roster stays in use", LOG_STR("error", e.msg));
+    }
+}
+
+struct round_job {
+    struct work work;
+    struct agent *agent;
+    bool first, confirmed;
+    struct err problem;
+};
+
+static void run_round(struct work *work, size_t thread)
+{
+    struct round_job *job = container_of(work, struct round_job, work);
+    cleanup_fleet struct fleet f;
+    struct err e = {0};
+
+    fleet_init(&f);
+    int r = fleet_load(&f, &e);
+    if (r == 0 && f.stage != STAGE_NONE && f.stage != STAGE_LEAVING) {
+        /* The last agent may have been stopped between a renewal and this reload. */
+        if (job->first && f.self.role == ROLE_SERVER && unit_is_running(&f, VAULT_UNIT, &e) > 0)
+            (void)unit_do(&f, UNIT_RELOAD, VAULT_UNIT, 1, &e);
+        r = reconcile(&f, &job->confirmed, &e);
+        /* Only the plots depend on it, and whoever asks for them gets the failure. */
+        (void)usage_store_if_due(&f, &(struct err){0});
+    }
+    job->problem = r < 0 ? e : (struct err){0};
+}
+
+static void start_round(uv_timer_t *timer);
+
+static void round_done(struct work *work)
+{
+    cleanup_free struct round_job *job = container_of(work, struct round_job, work);
+    struct agent *agent = job->agent;
+    struct err e = {0};
+
+    /* After a start, vault and etcd need a moment, and the machine is not whole until then. */
+    const uint64_t wait_ms = period_ms[agent->view.self.role] / (job->problem.code ? 4 : 1);
+    agent_reload(agent);
+    const bool sealed = agent->view.self.role == ROLE_SERVER && job->problem.code == ERR_SEALED;
+    agent_attest(agent, sealed);
+    if (sealed && agent->attester.unsealing.code == ERR_SEALED)
+        job->problem = agent->attester.unsealing;
+    /* Once the certificates have ended, the round's failure would hide its cause. */
+    const int refusal = agent->attester.problem.code;
+    if (!job->problem.code ||
+        (refusal && refusal != ERR_UNAVAILABLE && job->problem.code != ERR_SEALED))
+        job->problem = agent->attester.problem;
+    if (job->confirmed)
+        agent->confirmed_ms = uv_now(&agent->loop);
+    if (job->problem.code && job->problem.code != agent->problem.code)
+        log_warn("agent", "a round has failed", LOG_STR("error", job->problem.msg));
+    if (!job->problem.code && agent->problem.code)
+        log_info("agent", "rounds succeed again");
+    agent->problem = job->problem;
+    agent->counts.rounds++;
+    agent->counts.rounds_failed += job->problem.code != 0;
+    notify_problem(job->problem.code ? job->problem.msg : NULL);
+    if (tls_context_stale(agent->tls) && tls_context_reload(agent->tls, &e) < 0)
+        log_warn("agent", "the old certificate stays in use", LOG_STR("error", e.msg));
+    (void)malloc_trim(0);
+    uv_timer_start(&agent->timer, start_round, wait_ms, 0);
+}
+
+static void add_round(struct agent *agent, bool first)
+{
+    struct round_job *job = xmalloc(sizeof *job);
+
+    *job = (struct round_job){{run_round, round_done}, agent, first};
+    work_queue_add(agent->rounds, &job->work);
+}
+
+static void start_round(uv_timer_t *timer)
+{
+    add_round(container_of(timer, struct agent, timer), false);
+}
+
+void agent_hurry(struct agent *agent)
+{
+    if (uv_is_active((uv_handle_t *)&agent->timer))
+        uv_timer_start(&agent->timer, start_round, 0, 0);
+}
+
+static int start_proxy(struct agent *agent, struct proxy *p, uint16_t port, struct err *e)
+{
+    p->conf.listen = (struct tcp_address){LOOPBACK, port};
+    p->conf.dial_ms = PROXY_DIAL_MS;
+    p->conf.retry_ns = PROXY_RETRY_NS;
+    return tcp_proxy_start(&agent->loop, &p->conf, &p->running, e);
+}
+
+static int start_server(struct agent *agent, struct err *e)
+{
+    struct fleet *f = &agent->view;
+    const char *file =
+        f->self.role == ROLE_SERVER ? identity_file(&f->a, identity_find("agent")) : MACHINE_FILE;
+    const struct tls_files files = {.cert = file,
+                                    .key = file,
+                                    .trusted_ca = CA_FILE,
+                                    .client_cert_asked = true,
+                                    .tls13_only = true};
+    const struct io_server_conf conf = {.loop = &agent->loop,
+                                        .http = agent_handle,
+                                        .http_ctx = agent,
+                                        .body_max = REQUEST_MAX,
+                                        .bodies_max = (size_t)REQUEST_MAX * JOBS_PER_QUEUE_MAX,
+                                        .streams_max = 1,
+                                        .connections_max = MACHINES_MAX,
+                                        .endpoint = "agent",
+                                        .wipe = true};
+
+    if (host_check_address(f->self.address, e) < 0)
+        return err_say(e, ERR_CONFIG,
+                       "%s, the address of the fleet's %s. If this is a copy of that machine's "
+                       "disk, or the address has changed for good, 'stead leave' says what to do",
+                       e->msg, f->self.name);
+    return tls_server_context(&files, &agent->tls, e)
+               ?: io_server_new(&conf, &agent->server, e)
+               ?: io_server_listen(agent->server, f->self.address, PORT_AGENT, agent->tls, NULL, e);
+}
+
+static int run_agent(struct fleet *unused, const void *options, char **args, struct err *e)
+{
+    static struct agent agent;
+
+    /* The threads are idle nearly always, so they can share one heap. */
+    mallopt(M_ARENA_MAX, 1);
+    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
+    uv_loop_init(&agent.loop);
+    uv_timer_init(&agent.loop, &agent.timer);
+    list_init(&agent.jobs);
+    list_init(&agent.probers);
+    agent.etcd.conf.check = agent_check_etcd;
+    agent.etcd.conf.check_ctx = &agent;
+    fleet_init(&agent.view);
+    int r = load(&agent, e) ?: start_server(&agent, e);
+    r = r ?: start_proxy(&agent, &agent.etcd, PORT_ETCD_PROXY, e);
+    r = r ?: start_proxy(&agent, &agent.vault, PORT_VAULT_PROXY, e);
+    if (r == 0 && settings_have_kubernetes(&agent.view.roster.settings))
+        r = start_proxy(&agent, &agent.kubernetes, PORT_KUBE_PROXY, e);
+    r = r ?: work_queue_new(&agent.loop, 1, &agent.rounds, e);
+    if (r < 0)
+        return r;
+    log_info("agent", "serving", LOG_STR("machine", agent.view.self.name),
+             LOG_STR("address", agent.view.self.address));
+    notify_tell(NOTIFY_READY);
+    add_round(&agent, true);
+    uv_run(&agent.loop, UV_RUN_DEFAULT);
+    return err_say(e, ERR_INTERNAL, "the event loop has ended");
+}
+
+const struct command command_agent = {
+    "agent",
+    .help = "Runs the daemon of a fleet's machine, as stead-fleet.service does. It renews the "
+            "machine's certificates, passes its clients on to the servers, and admits other "
+            "machines.\n",
+    .run = run_agent,
+};

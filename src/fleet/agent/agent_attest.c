@@ -1,0 +1,117 @@
+/* The agent's attestations. They have a thread of their own, so that no round waits for the TPM. */
+#include "fleet/agent/agent_internal.h"
+
+#include "base/rng.h"
+#include "fleet/ca.h"
+#include "fleet/agent/reconcile.h"
+
+/* A machine that is refused leaves its TPM to others most of the time. */
+#define PAUSE_MIN_MS UINT64_C(500)
+#define PAUSE_MAX_MS UINT64_C(30000)
+/* A new policy brings five attestations a second, which one server of 1,000 machines can judge
+ * without delaying other requests. */
+#define SPREAD_MS_PER_MACHINE 200
+#define SPREAD_MACHINES_MIN   50 /* The workers' rounds spread fewer as widely. */
+
+struct attest_job {
+    struct work work;
+    struct agent *agent;
+    bool anyway; /* The agent or the policy is new, so it attests even if nothing is due. */
+    bool sealed; /* The last round has found vault sealed. */
+    struct err problem, unsealing;
+};
+
+static void run(struct work *work, size_t thread)
+{
+    struct attest_job *job = container_of(work, struct attest_job, work);
+    cleanup_fleet struct fleet f;
+    struct json *none = NULL;
+    struct err e = {0};
+
+    fleet_init(&f);
+    int r = fleet_load(&f, &e);
+    if (r == 0 && f.stage != STAGE_NONE && f.stage != STAGE_LEAVING) {
+        if (job->sealed && reconcile_unseal(&f, &e) < 0)
+            job->unsealing = e;
+        r = reconcile_certificates(&f, &e);
+        if (r == 0 && job->anyway)
+            r = ca_sign_anywhere(&f, json_obj(&f.a), &none, &e);
+    }
+    /* As ERR_SEALED, it would make this agent refuse requests throughout the pause. */
+    if (r < 0)
+        err_say(&job->problem, fleet_is_transient(r) ? ERR_UNAVAILABLE : r, "%s", e.msg);
+}
+
+static void done(struct work *work)
+{
+    cleanup_free struct attest_job *job = container_of(work, struct attest_job, work);
+    struct attester *at = &job->agent->attester;
+
+    /* The end of a round makes the problem known. */
+    if (at->problem.code != job->problem.code || (job->sealed && !job->unsealing.code))
+        agent_hurry(job->agent);
+    at->running = false;
+    at->problem = job->problem;
+    at->unsealing = job->unsealing;
+    if (job->problem.code != ERR_UNAVAILABLE)
+        at->refusal = job->problem;
+    const bool failed = at->problem.code || at->unsealing.code;
+    at->pause_ms = failed ? MIN(2 * at->pause_ms + PAUSE_MIN_MS, PAUSE_MAX_MS) : 0;
+    at->next_ms = uv_now(&job->agent->loop) + at->pause_ms;
+    if (!at->problem.code)
+        at->passed_serial = at->serial;
+}
+
+bool agent_is_refused(const struct agent *agent)
+{
+    return agent->view.roster.settings.trust.required && agent->attester.refusal.code;
+}
+
+const char *agent_unattested(const struct agent *agent)
+{
+    const struct settings_trust *trust = &agent->view.roster.settings.trust;
+    const struct attester *at = &agent->attester;
+
+    if (agent_is_refused(agent))
+        return at->refusal.msg;
+    if (!trust->required || at->passed_serial == trust->serial)
+        return "";
+    return at->problem.code ? at->problem.msg : "the agent or the policy is new, so try again soon";
+}
+
+/* Returns how long this machine waits before it attests under a new policy. */
+static uint64_t choose_delay_ms(const struct agent *agent)
+{
+    const int64_t n = MIN(agent->view.roster.settings.trust.machines, (int64_t)MACHINES_MAX);
+    struct rng rng;
+
+    if (n < SPREAD_MACHINES_MIN || agent->view.self.role == ROLE_SERVER || !agent->counts.rounds)
+        return 0;
+    rng_seed_os(&rng);
+    return rng_below(&rng, (uint64_t)n * SPREAD_MS_PER_MACHINE);
+}
+
+void agent_attest(struct agent *agent, bool sealed)
+{
+    const struct settings_trust *trust = &agent->view.roster.settings.trust;
+    struct attester *at = &agent->attester;
+
+    if (!trust->required)
+        at->problem = at->unsealing = at->refusal = (struct err){0};
+    if (!trust->required || at->running)
+        return;
+    if (trust->serial != at->serial || sealed != at->sealed) {
+        at->serial = trust->serial;
+        at->sealed = sealed;
+        at->pause_ms = 0;
+        at->next_ms = uv_now(&agent->loop) + choose_delay_ms(agent);
+    }
+    if (uv_now(&agent->loop) < at->next_ms)
+        return;
+    if (!at->queue && work_queue_new(&agent->loop, 1, &at->queue, &at->problem) < 0)
+        return;
+    struct attest_job *job = xmalloc(sizeof *job);
+    *job = (struct attest_job){{run, done}, agent, trust->serial != at->passed_serial, sealed};
+    at->running = true;
+    work_queue_add(at->queue, &job->work);
+}

@@ -1,0 +1,109 @@
+/*
+ * The agent's check of each connection that it passes on to etcd.
+ *
+ * A probe counts only for connections that were made before it began. So it has reached the same
+ * process as they have, or else they are dead. Connections that arrive meanwhile share the next.
+ */
+#include "fleet/agent/agent_internal.h"
+
+#include "base/log.h"
+#include "fleet/cert.h"
+#include "fleet/client/etcd.h"
+#include "fleet/identity.h"
+
+/* Each address that a server has had since the agent's start has one, so none delays another. */
+struct prober {
+    struct list node;
+    char *address;
+    struct work_queue *queue;
+    struct work work;
+    struct list probed, waiting; /* of struct waiter; a probe runs while the first is not empty */
+    struct err failure;
+    int logged_code;
+};
+
+struct waiter {
+    struct list node;
+    struct tcp_proxy_check *check;
+};
+
+static bool has_current_certificate(struct fleet *f)
+{
+    const struct validity v = cert_client_validity(f);
+
+    return v.not_before_s <= fleet_now_s() && v.not_after_s > fleet_now_s();
+}
+
+/* An agent without a certificate cannot ask. It has to let connections pass, because vault needs
+ * etcd in order to issue the next one. */
+static void probe(struct work *work, size_t thread)
+{
+    struct prober *p = container_of(work, struct prober, work);
+    cleanup_fleet struct fleet f;
+    struct err e = {0};
+
+    fleet_init(&f);
+    const int r = has_current_certificate(&f) ? etcd_is_second(&f, p->address, &e) : 0;
+    p->failure.code = 0;
+    if (r != 0)
+        err_say(&p->failure, r < 0 ? r : ERR_CONFIG, "%s", r < 0 ? e.msg : SECOND_ETCD);
+}
+
+static void start_if_idle(struct prober *p)
+{
+    if (!list_empty(&p->probed) || list_empty(&p->waiting))
+        return;
+    list_splice_tail(&p->probed, &p->waiting);
+    work_queue_add(p->queue, &p->work);
+}
+
+static void probe_done(struct work *work)
+{
+    struct prober *p = container_of(work, struct prober, work);
+
+    if (p->failure.code && p->failure.code != p->logged_code)
+        log_warn("agent", "a server gets no clients of etcd", LOG_STR("address", p->address),
+                 LOG_STR("error", p->failure.msg));
+    p->logged_code = p->failure.code;
+    list_for_each (it, &p->probed) {
+        cleanup_free struct waiter *w = container_of(it, struct waiter, node);
+        tcp_proxy_checked(w->check, p->failure.code == 0);
+    }
+    list_init(&p->probed);
+    start_if_idle(p);
+}
+
+/* Returns NULL if no thread can be started. */
+static struct prober *prober_for(struct agent *agent, const char *address)
+{
+    struct work_queue *queue = NULL;
+    struct err e = {0};
+
+    list_for_each (it, &agent->probers)
+        if (strcmp(container_of(it, struct prober, node)->address, address) == 0)
+            return container_of(it, struct prober, node);
+    if (work_queue_new(&agent->loop, 1, &queue, &e) < 0) {
+        log_warn("agent", "etcd cannot be checked", LOG_STR("error", e.msg));
+        return NULL;
+    }
+    struct prober *p = xmalloc(sizeof *p);
+    *p = (struct prober){.address = xstrdup(address), .queue = queue, .work = {probe, probe_done}};
+    list_init(&p->probed);
+    list_init(&p->waiting);
+    list_add_tail(&agent->probers, &p->node);
+    return p;
+}
+
+void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *check)
+{
+    struct prober *p = prober_for(agent, address);
+
+    if (!p) {
+        tcp_proxy_checked(check, false);
+        return;
+    }
+    struct waiter *w = xmalloc(sizeof *w);
+    w->check = check;
+    list_add_tail(&p->waiting, &w->node);
+    start_if_idle(p);
+}

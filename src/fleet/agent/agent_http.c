@@ -1,0 +1,162 @@
+/* The agent's requests: refused or served on the event loop, or handed to a queue's thread. */
+#include "fleet/agent/agent_internal.h"
+
+#include "base/log.h"
+#include "fleet/client/api.h"
+#include "fleet/cert.h"
+
+/* One client cannot fill a queue. A machine has at most a round and a few commands under way. */
+#define JOBS_PER_ADDRESS_MAX 4
+/* A server passes its roster on for this long after it has last read it from etcd. */
+#define CONFIRMED_FOR_MS 10000
+
+static const size_t threads_of[QUEUES] = {
+    [QUEUE_STRANGERS] = 1, [QUEUE_MEMBERS] = 3, [QUEUE_REPORTS] = 2,
+    [QUEUE_OPERATOR] = 1,  [QUEUE_TPM] = 1,     [QUEUE_PODS] = 1};
+
+struct job {
+    struct work work;
+    struct list node;
+    struct agent_counts *counts;
+    struct http_exchange *exchange; /* NULL once the client has gone. */
+    _Atomic bool abandoned;         /* The same, for the queue's thread. */
+    const struct route *route;
+    const char *address;
+    struct fleet fleet;
+    struct request request;
+    struct json *response;
+    struct err error;
+    int result;
+};
+
+static void finish(struct job *job)
+{
+    struct arena *a = &job->fleet.a;
+    int status = 200;
+
+    if (job->result < 0)
+        job->response = api_failure(a, job->result, job->error.msg, &status);
+    job->counts->denied += status == 401 || status == 403;
+    job->counts->invalid += status == 400 || status == 404;
+    job->counts->busy += status == 429;
+    if (job->exchange)
+        http_reply(job->exchange, status, "application/json", json_text(a, job->response));
+    fleet_deinit(&job->fleet);
+    free(job);
+}
+
+static void run(struct work *work, size_t thread)
+{
+    struct job *job = container_of(work, struct job, work);
+    struct fleet *f = &job->fleet;
+
+    if (job->abandoned) {
+        job->result = ERR_CANCELED;
+        return;
+    }
+    job->result = fleet_load(f, &job->error);
+    if (job->result == 0 && f->stage == STAGE_NONE)
+        job->result = err_say(&job->error, ERR_UNAVAILABLE, "it has left the fleet");
+    job->result =
+        job->result ?: route_serve(f, job->route, &job->request, &job->response, &job->error);
+    /* Strangers must not fill the log. Admissions and removals are logged where they are made. */
+    if (job->result == 0 && job->route->queue != QUEUE_REPORTS && job->route->queue != QUEUE_PODS &&
+        job->route->caller != CALLER_ANYONE)
+        log_info("agent", "served a request", LOG_STR("path", job->route->path),
+                 LOG_STR("machine", job->request.caller->name), LOG_STR("from", job->address));
+}
+
+static void done(struct work *work)
+{
+    struct job *job = container_of(work, struct job, work);
+
+    list_del(&job->node);
+    finish(job);
+}
+
+static void on_abort(struct http_exchange *x)
+{
+    struct job *job = x->user;
+
+    job->exchange = NULL;
+    job->abandoned = true;
+}
+
+static int enqueue(struct agent *agent, struct job *job)
+{
+    const enum queue which = job->route->queue;
+    struct work_queue **queue = &agent->queues[which];
+    size_t of_address = 0;
+    const int r = *queue ? 0 : work_queue_new(&agent->loop, threads_of[which], queue, &job->error);
+
+    if (r < 0)
+        return r;
+    for (struct list *node = agent->jobs.next; node != &agent->jobs; node = node->next) {
+        const struct job *other = container_of(node, struct job, node);
+        of_address += other->route->queue == which && strcmp(other->address, job->address) == 0;
+    }
+    if (of_address >= JOBS_PER_ADDRESS_MAX || work_queue_length(*queue) >= JOBS_PER_QUEUE_MAX)
+        return err_say(&job->error, ERR_TOO_MANY_REQUESTS, "too many requests are waiting");
+    job->work = (struct work){run, done};
+    job->exchange->user = job;
+    job->exchange->on_abort = on_abort;
+    list_add_tail(&agent->jobs, &job->node);
+    work_queue_add(*queue, &job->work);
+    return 0;
+}
+
+static int read_request(struct agent *agent, struct job *job)
+{
+    const struct http_exchange *x = job->exchange;
+    struct fleet *f = &job->fleet;
+    cleanup_x509 X509 *cert = x->peer->cert_der.n ? x509_read_der(x->peer->cert_der) : NULL;
+
+    job->route = route_find(&agent->view, x->req->path);
+    if (!job->route || !slice_eq_str(x->req->method, "POST"))
+        return err_say(&job->error, ERR_UNIMPLEMENTED,
+                       "this %s of stead " STEAD_VERSION " serves no such request",
+                       role_names[agent->view.self.role]);
+    job->address = text_fmt(&f->a, "%s", x->peer->addr);
+    job->request = (struct request){
+        .a = &f->a,
+        .cert = cert ? cert_pem(f, cert) : "",
+        .key = cert ? cert_fingerprint(f, cert) : "",
+        .problem = text_fmt(&f->a, "%s", agent->problem.msg),
+        .unattested = text_fmt(&f->a, "%s", agent_unattested(agent)),
+        .refused = agent_is_refused(agent),
+        .confirmed =
+            agent->confirmed_ms && uv_now(&agent->loop) - agent->confirmed_ms < CONFIRMED_FOR_MS,
+    };
+    const int r = route_authorize(&agent->view, job->route, &job->request, &job->error);
+    if (r == ERR_USER_NOT_FOUND && agent->view.self.role == ROLE_SERVER && !job->request.confirmed)
+        return err_say(&job->error, ERR_UNAVAILABLE,
+                       "it cannot read the list of machines from etcd");
+    if (r < 0)
+        return r;
+    /* While vault is sealed, all machines keep asking for certificates. A thread would read the
+     * roster and ask etcd and vault for each, only to say the same. */
+    if (job->route->needs_quorum && agent->problem.code == ERR_SEALED)
+        return err_say(&job->error, ERR_SEALED, "vault is sealed: type 'stead unseal' on a server");
+    const struct slice body = slice_str(text_copy(&f->a, x->req->body));
+    return json_parse_object(&f->a, body, &job->request.body, &job->error) < 0 ? ERR_USAGE : 0;
+}
+
+void agent_handle(void *ctx, struct http_exchange *x)
+{
+    struct agent *agent = ctx;
+
+    agent_reload(agent);
+    if (agent_serve_metrics(agent, x))
+        return;
+    struct job *job = xcalloc(1, sizeof *job);
+    job->counts = &agent->counts;
+    fleet_init(&job->fleet);
+    job->exchange = x;
+    int r = read_request(agent, job);
+    if (r == 0 && job->route->queue == QUEUE_NONE)
+        r = route_serve(&agent->view, job->route, &job->request, &job->response, &job->error);
+    else if (r == 0 && (r = enqueue(agent, job)) == 0)
+        return;
+    job->result = r;
+    finish(job);
+}

@@ -1,0 +1,78 @@
+/*
+ * agent_internal: what agent.c (life cycle, periodic work, proxies) and agent_http.c (requests)
+ * share. All of it belongs to the event loop's thread.
+ */
+#ifndef FLEET_AGENT_INTERNAL_H
+#define FLEET_AGENT_INTERNAL_H
+
+#include <sys/stat.h>
+
+#include "fleet/agent/routes.h"
+#include "io/server.h"
+#include "io/tcp_proxy.h"
+#include "io/work_queue.h"
+
+/* At some 20 ms each, the last of a queue is served before its client gives up. */
+#define JOBS_PER_QUEUE_MAX 512
+
+struct proxy {
+    struct tcp_proxy_conf conf;
+    struct tcp_proxy *running;
+};
+
+struct agent_counts {
+    uint64_t rounds, rounds_failed;
+    uint64_t denied, busy, invalid; /* Requests that were refused. */
+};
+
+/* The renewal of certificates, and the unsealing of vault, in a fleet that requires attestation. */
+struct attester {
+    struct work_queue *queue;      /* It is made at its first use. */
+    int64_t serial, passed_serial; /* Of the policy, or 0 since the agent's start. */
+    uint64_t pause_ms, next_ms;    /* The pause is 0 unless the last task has failed. */
+    struct err problem, unsealing; /* The failures of the last task. */
+    struct err refusal; /* The last problem that was no outage. Only a success ends it. */
+    bool sealed, running;
+};
+
+struct agent {
+    uv_loop_t loop;
+    struct fleet view;       /* The files as they were last read. */
+    struct stat roster_stat; /* Of ROSTER_FILE at that time. */
+    struct proxy etcd, vault, kubernetes;
+    struct list probers; /* Of agent_check.c. */
+
+    struct tls_context *tls;
+    struct io_server *server;
+    struct work_queue *queues[QUEUES]; /* Each is made at its first use. */
+    struct list jobs;                  /* The requests that are queued or being served. */
+
+    struct work_queue *scrapes; /* It is made at its first use too. */
+    struct agent_counts counts;
+
+    struct work_queue *rounds;
+    struct attester attester;
+    uv_timer_t timer;
+    struct err problem;    /* Of the last round. Its message is "" if there was none. */
+    uint64_t confirmed_ms; /* The loop's time when a round last read etcd, or 0. */
+};
+
+/* Reads the files again if the roster has changed, and points the proxies at its servers. */
+void agent_reload(struct agent *agent);
+/* Starts the next round now, unless one is running. */
+void agent_hurry(struct agent *agent);
+/* Starts a task that attests this machine, unseals its vault if that is sealed, and renews its
+ * certificates, if one is due. */
+void agent_attest(struct agent *agent, bool sealed);
+/* Returns "" if this agent has been attested under the present policy or need not be, and otherwise
+ * why not. */
+const char *agent_unattested(const struct agent *agent);
+/* Whether that reason is a refusal or a failure of the TPM, which waiting does not end. */
+bool agent_is_refused(const struct agent *agent);
+/* The check of etcd's proxy, which passes only members of the fleet's own cluster. */
+void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *check);
+http_handler agent_handle;
+/* Returns false, and does nothing, unless the request is for one of the pages of metrics. */
+bool agent_serve_metrics(struct agent *agent, struct http_exchange *x);
+
+#endif

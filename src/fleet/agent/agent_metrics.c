@@ -1,0 +1,258 @@
+/*
+ * The agent's pages for Prometheus: its own, and on a server that of vault.
+ *
+ * A scraper shows a current certificate from the fleet's CA with SCRAPER_NAME, which only the
+ * operator can have vault issue. Scrapes have a thread of their own.
+ */
+#include "fleet/agent/agent_internal.h"
+
+#include <openssl/x509v3.h>
+
+#include "base/clock.h"
+#include "base/metrics.h"
+#include "fleet/cert.h"
+#include "fleet/client/https.h"
+#include "fleet/identity.h"
+#include "fleet/status/report.h"
+#include "fleet/update/rollout.h"
+#include "fleet/trust/trust.h"
+
+#define SCRAPER_NAME     "stead-metrics"
+#define SCRAPES_MAX      16   /* waiting at once: both pages for a few scrapers */
+#define VAULT_TIMEOUT_MS 3000 /* Prometheus waits for 10 s. */
+#define PREFIX           "stead_fleet_"
+/* However often 1,000 workers are scraped, they cost etcd and vault 17 requests a second each. */
+#define READY_KEPT_NS (60 * NS_PER_S)
+
+struct scrape {
+    struct work work;
+    struct http_exchange *exchange; /* NULL once the client has gone. */
+    struct agent_counts counts;
+    bool of_vault, round_failing, unattested;
+    struct buf page;
+    const char *last_name; /* of the page's metrics */
+    struct err error;
+    int result;
+};
+
+static bool is_scraper(const struct agent *agent, struct slice der)
+{
+    cleanup_x509 X509 *cert = der.n ? x509_read_der(der) : NULL;
+    cleanup_fleet struct fleet scratch;
+
+    fleet_init(&scratch);
+    if (!cert || !slice_eq_str(x509_common_name(&scratch.a, cert), SCRAPER_NAME))
+        return false;
+    cleanup_x509_chain STACK_OF(X509) *cas =
+        x509_read_chain_pem(slice_str(agent -> view.roster.settings.ca));
+    X509_STORE_CTX *ctx = X509_STORE_CTX_new();
+    bool good = cas && ctx && X509_STORE_CTX_init(ctx, NULL, cert, NULL) &&
+                X509_STORE_CTX_set_purpose(ctx, X509_PURPOSE_SSL_CLIENT);
+    if (good) {
+        X509_STORE_CTX_set0_trusted_stack(ctx, cas);
+        good = X509_verify_cert(ctx) == 1;
+    }
+    X509_STORE_CTX_free(ctx);
+    return good;
+}
+
+static void put_row(struct scrape *s, const struct metric *row)
+{
+    const bool first = !s->last_name || strcmp(s->last_name, row->name) != 0;
+
+    s->last_name = row->name;
+    if (metrics_render_more(row, first, &s->page) < 0)
+        s->result = err_say(&s->error, ERR_LIMIT, "the page is too large");
+}
+
+static void put_gauge(struct scrape *s, const char *name, const char *help, int64_t value)
+{
+    put_row(s, &(struct metric){name, help, METRIC_GAUGE, METRIC_I64(&value)});
+}
+
+static void put_counts(struct scrape *s, const struct fleet *f)
+{
+    static const char refused[] = "Requests that the agent has refused.";
+    static const char judged[] = "Attestations that this server has judged.";
+    const struct trust_counts verdicts = trust_counts();
+    const struct agent_counts *c = &s->counts;
+    /* clang-format off */
+    const struct metric rows[] = {
+        {PREFIX "info", "The agent's release.", METRIC_GAUGE, METRIC_ONE, METRIC_LABELS({"version", STEAD_VERSION})},
+        {PREFIX "rounds_total", "Rounds of periodic work.", METRIC_COUNTER, METRIC_U64(&c->rounds)},
+        {PREFIX "rounds_failed_total", "Rounds that have failed.", METRIC_COUNTER, METRIC_U64(&c->rounds_failed)},
+        {PREFIX "round_failing", "Whether the last round has failed.", METRIC_GAUGE, METRIC_BOOL(&s->round_failing)},
+        {PREFIX "requests_refused_total", refused, METRIC_COUNTER, METRIC_U64(&c->denied), METRIC_LABELS({"reason", "denied"})},
+        {PREFIX "requests_refused_total", refused, METRIC_COUNTER, METRIC_U64(&c->busy), METRIC_LABELS({"reason", "busy"})},
+        {PREFIX "requests_refused_total", refused, METRIC_COUNTER, METRIC_U64(&c->invalid), METRIC_LABELS({"reason", "invalid"})},
+        {PREFIX "attestations_total", judged, METRIC_COUNTER, METRIC_U64(&verdicts.passed), METRIC_LABELS({"result", "passed"})},
+        {PREFIX "attestations_total", judged, METRIC_COUNTER, METRIC_U64(&verdicts.refused), METRIC_LABELS({"result", "refused"})},
+        {PREFIX "unattested", "Whether this machine lacks an attestation that the fleet requires.", METRIC_GAUGE, METRIC_BOOL(&s->unattested)},
+        {PREFIX "certificate_ttl_seconds", "The fleet's lifetime of certificates.", METRIC_GAUGE, METRIC_I64(&f->roster.settings.cert_ttl_s)},
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        put_row(s, &rows[i]);
+}
+
+static void put_certificates(struct scrape *s, struct fleet *f)
+{
+    cleanup_x509 X509 *ca = x509_read_pem(slice_str(f->roster.settings.ca));
+
+    for (const struct identity *id = identities; id->name; id++) {
+        cleanup_x509 X509 *cert = NULL;
+        if (!identity_applies(id, &f->roster.settings, &f->self))
+            continue;
+        const int64_t end_s = x509_read_file(identity_file(&f->a, id), &cert) < 0
+                                  ? 0
+                                  : x509_time_s(X509_get0_notAfter(cert));
+        put_row(s, &(struct metric){PREFIX "certificate_expiry_timestamp_seconds",
+                                    "When the certificate ends, or 0 if it cannot be read.",
+                                    METRIC_GAUGE, METRIC_I64(&end_s),
+                                    METRIC_LABELS({"identity", id->name})});
+    }
+    put_gauge(s, PREFIX "ca_expiry_timestamp_seconds", "When the certificate authority ends.",
+              ca ? x509_time_s(X509_get0_notAfter(ca)) : 0);
+}
+
+static void put_ready(struct scrape *s, struct fleet *f)
+{
+    /* Only the one thread for scrapes uses these. */
+    static uint64_t kept_until_ns;
+    static bool ready;
+
+    if (clock_mono_ns(&clock_system) >= kept_until_ns) {
+        ready = report_check(report_make(f), &(struct err){0}) == 0;
+        kept_until_ns = clock_mono_ns(&clock_system) + READY_KEPT_NS;
+    }
+    put_gauge(s, PREFIX "ready",
+              "Whether this machine's services work, checked at most once a minute.",
+              ready && !s->unattested);
+}
+
+static void put_backup(struct scrape *s, struct fleet *f)
+{
+    const struct json *backup = report_last_backup(f);
+
+    put_gauge(s, PREFIX "backup_failed", "Whether this server's last backup has failed.",
+              json_get_i64(backup, "failed_s", 0) != 0);
+    if (!json_get_i64(backup, "time_s", 0))
+        return;
+    put_gauge(s, PREFIX "backup_timestamp_seconds", "When the last verified backup was made.",
+              json_get_i64(backup, "time_s", 0));
+    put_gauge(s, PREFIX "backup_size_bytes", "The size of that backup.",
+              json_get_i64(backup, "size", 0));
+}
+
+static void put_update(struct scrape *s, struct fleet *f)
+{
+    const struct machine *own = roster_find_key(&f->roster, f->self.key);
+    const struct update_progress p = update_progress_of(&f->a, own ?: &f->self);
+    struct rollout rollout;
+
+    if (p.phase != UPDATE_UNSUPPORTED)
+        put_row(s,
+                &(struct metric){
+                    PREFIX "os_info",
+                    "The release that this machine runs, and the phase of its update.",
+                    METRIC_GAUGE, METRIC_ONE,
+                    METRIC_LABELS({"release", p.release}, {"phase", update_phase_names[p.phase]})});
+    put_gauge(s, PREFIX "rollout_failed", "Whether the fleet's roll-out has stopped by itself.",
+              rollout_read(&f->a, &f->roster.settings, &rollout, &(struct err){0}) < 0 ||
+                  *rollout.reason);
+}
+
+/* Only the listener on loopback serves them without a token, which a standby could not check. */
+static int fetch_vault(struct scrape *s, struct fleet *f, struct err *e)
+{
+    const char *body = "";
+    const struct https_request rq = {
+        .host = LOOPBACK,
+        .port = PORT_VAULT,
+        .tls = {.trusted_ca = CA_FILE,
+                .allowed_cn = identity_common_name(&f->a, identity_find("vault"), &f->self)},
+        .method = "GET",
+        .path = "/v1/sys/metrics?format=prometheus",
+        .timeout_ms = VAULT_TIMEOUT_MS,
+        .ret_body = &body};
+    struct json *unused;
+    const int status = https_send(f, &rq, &unused, e);
+
+    if (status != 200)
+        return status < 0 ? status : err_say(e, ERR_UNAVAILABLE, "vault responds with %d", status);
+    return buf_append(&s->page, body, strlen(body)) < 0 ? err_set(e, ERR_LIMIT, "vault's page") : 0;
+}
+
+static void run(struct work *work, size_t thread)
+{
+    struct scrape *s = container_of(work, struct scrape, work);
+    cleanup_fleet struct fleet f;
+
+    fleet_init(&f);
+    s->result = fleet_load_member(&f, s->of_vault ? ROLE_SERVER : ROLE_WORKER, &s->error);
+    if (s->result < 0)
+        return;
+    if (s->of_vault) {
+        s->result = fetch_vault(s, &f, &s->error);
+        return;
+    }
+    const int64_t pods = report_count_pods(&f);
+    put_counts(s, &f);
+    put_certificates(s, &f);
+    put_update(s, &f);
+    put_ready(s, &f);
+    if (pods >= 0)
+        put_gauge(s, PREFIX "pods", "Pods that run on this machine.", pods);
+    if (f.self.role == ROLE_SERVER)
+        put_backup(s, &f);
+}
+
+static void done(struct work *work)
+{
+    cleanup_free struct scrape *s = container_of(work, struct scrape, work);
+    cleanup_buf struct buf page = s->page;
+
+    if (s->exchange && s->result < 0)
+        http_reply(s->exchange, 503, "text/plain", slice_str(s->error.msg));
+    else if (s->exchange)
+        http_reply(s->exchange, 200, METRICS_CONTENT_TYPE, buf_slice(&page));
+}
+
+static void on_abort(struct http_exchange *x)
+{
+    ((struct scrape *)x->user)->exchange = NULL;
+}
+
+bool agent_serve_metrics(struct agent *agent, struct http_exchange *x)
+{
+    const bool of_vault = slice_eq_str(x->req->path, "/metrics/vault");
+    struct err e = {0};
+
+    if (!slice_eq_str(x->req->method, "GET") ||
+        !(of_vault || slice_eq_str(x->req->path, "/metrics")))
+        return false;
+    if (!is_scraper(agent, x->peer->cert_der)) {
+        agent->counts.denied++;
+        http_reply(x, 403, "text/plain",
+                   SLICE_LIT("this needs a certificate of the fleet for " SCRAPER_NAME "\n"));
+    } else if (!agent->scrapes && work_queue_new(&agent->loop, 1, &agent->scrapes, &e) < 0) {
+        http_reply(x, 503, "text/plain", slice_str(e.msg));
+    } else if (work_queue_length(agent->scrapes) >= SCRAPES_MAX) {
+        agent->counts.busy++;
+        http_reply(x, 429, "text/plain", SLICE_LIT("too many requests are waiting\n"));
+    } else {
+        struct scrape *s = xmalloc(sizeof *s);
+        *s = (struct scrape){{run, done},
+                             x,
+                             agent->counts,
+                             of_vault,
+                             agent->problem.code != 0,
+                             *agent_unattested(agent) != 0,
+                             {.max = RESPONSE_MAX}};
+        x->user = s;
+        x->on_abort = on_abort;
+        work_queue_add(agent->scrapes, &s->work);
+    }
+    return true;
+}

@@ -1,0 +1,251 @@
+#include "fleet/agent/reconcile.h"
+
+#include "base/log.h"
+#include "fleet/client/api.h"
+#include "fleet/ca.h"
+#include "fleet/client/etcd.h"
+#include "fleet/guard.h"
+#include "fleet/identity.h"
+#include "fleet/kubernetes.h"
+#include "fleet/membership.h"
+#include "fleet/trust/prover.h"
+#include "fleet/registry.h"
+#include "fleet/update/rollout_server.h"
+#include "fleet/trust/trust.h"
+#include "fleet/client/unit.h"
+#include "fleet/client/vault.h"
+#include "fleet/vulcand.h"
+
+/* It names the process of vault that is left to the operator if it is sealed. */
+#define UNSEALED_FILE RUN_DIR "/unsealed"
+
+struct round {
+    struct fleet *f;
+    bool confirmed, sealed;
+    bool may_use_tpm;
+    struct members members; /* Only if confirmed. */
+};
+
+static int unseal_from_peers(struct fleet *f, const char *process, struct err *e)
+{
+    struct json *response = NULL;
+    int r = prover_call_servers(f, "/v1/shares", NULL, &response, e);
+
+    if (r < 0)
+        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (%s)", e->msg);
+    r = vault_unseal(f, json_get(response, "keys"), e);
+    /* The keys are from before a rekey. Each further attempt would reset the operator's own. */
+    if (r == ERR_USAGE && vault_state(f, NULL, &(struct err){0}) == VAULT_SEALED)
+        (void)fleet_write_file(f, UNSEALED_FILE, process, 0600, NULL, NULL);
+    if (r < 0)
+        return err_say(e, ERR_SEALED,
+                       "vault is sealed: type 'stead unseal' (with the other servers' keys: %s)",
+                       e->msg);
+    log_info("agent", "unsealed vault with the keys of another server");
+    return 0;
+}
+
+/* A vault that was unsealed and is sealed again without a restart was sealed on purpose. */
+static int unseal(struct round *round, struct err *e)
+{
+    struct fleet *f = round->f;
+    const char *before = "", *after = "", *seen = "";
+
+    if (f->roster.settings.manual_unseal) {
+        const int state = vault_probe(f, e);
+        round->sealed = state != VAULT_UNSEALED;
+        if (state < 0 || !round->sealed)
+            return MIN(state, 0);
+        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
+    }
+    int r = unit_show(f, VAULT_UNIT, "InvocationID", &before, e) ?: vault_probe(f, e);
+    round->sealed = r != VAULT_UNSEALED;
+    if (r < 0)
+        return r;
+    if (round->sealed) {
+        r = fleet_read_file(f, UNSEALED_FILE, &seen, e);
+        r = r < 0 && r != -ENOENT ? r : unit_show(f, VAULT_UNIT, "InvocationID", &after, e);
+        if (r == 0 && strcmp(seen, after) == 0)
+            r = err_say(e, ERR_SEALED, "vault has been sealed or rekeyed: type 'stead unseal'");
+        if (r == 0 && f->roster.settings.trust.required && !round->may_use_tpm)
+            r = err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
+        r = r ?: unseal_from_peers(f, after, e);
+        if (r < 0)
+            return r;
+        round->sealed = false;
+    }
+    return fleet_write_file(f, UNSEALED_FILE, before, 0600, NULL, e);
+}
+
+int reconcile_unseal(struct fleet *f, struct err *e)
+{
+    return unseal(&(struct round){f, .may_use_tpm = true}, e);
+}
+
+/* It comes before the roster is refreshed, so that after a boot it notes the CAs that were on the
+ * disk when the API server started. */
+static int follow_cas(struct round *round, struct err *e)
+{
+    return kubernetes_follow_cas(round->f, e);
+}
+
+static int fetch_roster(struct fleet *f, struct err *e)
+{
+    struct json *response = NULL;
+    struct roster roster;
+    int r = api_call_servers(f, "/v1/roster", NULL, &response, e);
+
+    r = r ?: roster_read(&f->a, response, &roster, e);
+    if (r != 0)
+        return r;
+    if (strcmp(roster.settings.id, f->roster.settings.id) != 0)
+        return err_say(e, ERR_CONFIG, "a server has sent the roster of another fleet");
+    cleanup_close int lock = fleet_lock("roster", API_TIMEOUT_MS, e);
+    f->roster = roster;
+    return lock < 0 ? lock : fleet_save_roster(f, e);
+}
+
+static int refresh_roster(struct round *round, struct err *e)
+{
+    struct fleet *f = round->f;
+
+    if (f->self.role == ROLE_WORKER)
+        return fetch_roster(f, e);
+    const int r = registry_refresh(f, &round->members, e);
+    round->confirmed = r == 0;
+    /* The voters or the CA may have changed while this server was away. */
+    if (r < 0)
+        (void)fetch_roster(f, &(struct err){0});
+    return r;
+}
+
+/* A second vault counts as sealed, so that no agent sends clients to it. */
+static int guard(struct round *round, struct err *e)
+{
+    struct fleet *f = round->f;
+    int r = f->met_second_etcd ? guard_stop_second_etcd(f, e) : 0;
+
+    if (r == 0 && f->stage == STAGE_MEMBER && !round->sealed &&
+        f->roster.settings.storage == STORAGE_RAFT)
+        r = guard_check_vault(f, e);
+    round->sealed |= r == ERR_NOT_TRUSTED;
+    return r;
+}
+
+static int mirror_policy(struct round *round, struct err *e)
+{
+    return trust_mirror(round->f, e);
+}
+
+int reconcile_certificates(struct fleet *f, struct err *e)
+{
+    const int n = cert_renew(f, ca_sign_anywhere, e);
+
+    if (n > 0)
+        log_info("agent", "renewed certificates", LOG_U64("count", n));
+    return MIN(n, 0);
+}
+
+static int renew(struct round *round, struct err *e)
+{
+    return round->f->roster.settings.trust.required ? 0 : reconcile_certificates(round->f, e);
+}
+
+/* The other machines send their requests only to vaults that are unsealed. */
+static int publish_seal(struct round *round, struct err *e)
+{
+    struct machine *own = roster_find_key(&round->f->roster, round->f->self.key);
+
+    if (!round->confirmed)
+        return 0;
+    if (!own)
+        return err_say(e, ERR_CONFIG, "this machine is no longer in the fleet");
+    if (own->sealed == round->sealed || own->removing)
+        return 0;
+    own->sealed = round->sealed;
+    return registry_put_machine(round->f, own, e);
+}
+
+static int complete_removals(struct round *round, struct err *e)
+{
+    struct fleet *f = round->f;
+    const struct roster listed = f->roster; /* Each removal replaces the roster. */
+    int first = 0;
+
+    if (!round->confirmed || round->sealed)
+        return 0;
+    roster_each (m, &listed) {
+        struct err why = {0};
+        if (!m->removing || strcmp(m->name, f->self.name) == 0)
+            continue;
+        const int r = membership_remove(f, m, &why);
+        if (r < 0 && r != ERR_NOT_FOUND && first == 0)
+            first = err_say(e, r, "remove %s: %s", m->name, why.msg);
+        /* The others would each wait for the same etcd or vault. */
+        if (fleet_is_transient(r))
+            break;
+    }
+    return first;
+}
+
+static int promote(struct round *round, struct err *e)
+{
+    struct members *members = &round->members;
+
+    /* Asking the members costs time, so it is done only if their responses can matter. */
+    for (size_t i = 0; i < members->n; i++)
+        members->v[i].up = true;
+    return round->confirmed && quorum_next_voter(members) ? membership_promote(round->f, e) : 0;
+}
+
+static int roll_out(struct round *round, struct err *e)
+{
+    return round->confirmed ? rollout_step(round->f, e) : 0;
+}
+
+/* Until the machine is a member, its command does this. */
+static int share_seal_key(struct round *round, struct err *e)
+{
+    if (!round->confirmed || round->sealed || round->f->stage != STAGE_MEMBER)
+        return 0;
+    return vulcand_share_key(round->f, e) ?: vulcand_check_own_key(round->f, e);
+}
+
+/* Release 0.3 grants whole prefixes when it founds or restores a fleet, and at no other time. So
+ * the first upgraded server narrows them for all machines. */
+static int narrow_rights(struct round *round, struct err *e)
+{
+    int r = 0;
+
+    if (!round->confirmed || round->f->stage != STAGE_MEMBER)
+        return 0;
+    for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
+        if (right->read_only)
+            r = etcd_narrow(round->f, right, e);
+    return r;
+}
+
+int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e)
+{
+    static const struct {
+        int (*run)(struct round *round, struct err *e);
+        bool servers_only;
+    } parts[] = {
+        {unseal, true},       {follow_cas, true},        {refresh_roster},
+        {guard, true},        {mirror_policy, true},     {renew},
+        {publish_seal, true}, {complete_removals, true}, {promote, true},
+        {roll_out, true},     {share_seal_key, true},    {narrow_rights, true},
+    };
+    struct round round = {f};
+    int first = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        struct err why = {0};
+        const bool applies = !parts[i].servers_only || f->self.role == ROLE_SERVER;
+        const int r = applies ? parts[i].run(&round, &why) : 0;
+        if (r < 0 && first == 0)
+            first = err_say(e, r, "%s", why.msg);
+    }
+    *ret_confirmed = round.confirmed;
+    return first;
+}

@@ -1,0 +1,356 @@
+#include "fleet/agent/routes.h"
+
+#include <openssl/x509v3.h>
+
+#include "base/log.h"
+#include "fleet/ca.h"
+#include "fleet/kubernetes.h"
+#include "fleet/membership.h"
+#include "fleet/status/pods.h"
+#include "fleet/trust/prover.h"
+#include "fleet/registry.h"
+#include "fleet/status/report.h"
+#include "fleet/update/rollout_server.h"
+#include "fleet/service.h"
+#include "fleet/trust/trust.h"
+#include "fleet/client/unit.h"
+#include "fleet/status/usage_file.h"
+#include "fleet/client/vault.h"
+#include "fleet/vulcand.h"
+
+static int hello(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    *ret = text_object(rq->a, "ca", f->roster.settings.ca, "role", role_names[f->self.role], NULL);
+    json_set_cstr(*ret, "time_s", json_i64(rq->a, fleet_now_s()));
+    json_set_cstr(*ret, "attestation", json_bool(rq->a, f->roster.settings.trust.required));
+    return 0;
+}
+
+static int roster(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    if (!rq->confirmed)
+        return err_say(e, ERR_UNAVAILABLE, "it cannot read from etcd");
+    *ret = roster_json(rq->a, &f->roster, rq->caller);
+    return 0;
+}
+
+static int report(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    *ret = report_make(f);
+    json_set_cstr(*ret, "agent_problem", json_cstr(rq->a, rq->problem));
+    json_set_cstr(*ret, "attestation_problem", json_cstr(rq->a, rq->unattested));
+    json_set_cstr(*ret, "attestation_refused", json_bool(rq->a, rq->refused));
+    return 0;
+}
+
+/* Finds the machine that the request names, if the client has that machine's key. Returns 0,
+ * ERR_NOT_FOUND or etcd's failure. */
+static int find_own_record(struct fleet *f, const struct request *rq, struct machine *ret,
+                           struct err *e)
+{
+    const char *name = text_member(rq->a, rq->body, "name");
+    const int r = machine_check_name(name, e) ?: registry_get_machine(f, name, ret, e);
+
+    return r == 0 && strcmp(ret->key, rq->key) != 0 ? ERR_NOT_FOUND : r;
+}
+
+static int challenge(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return trust_challenge(rq->a, rq->body, ret, e);
+}
+
+/* It gives no quote, so nobody can pass this machine's TPM off as their own. */
+static int claim(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct claim own;
+    const int r = prover_claim(f, NULL, &own, e);
+
+    if (r == 0)
+        *ret = claim_json(rq->a, &own);
+    return r;
+}
+
+/* The quote holds only for this machine's key and SUBJECT_UNSEAL, so it gets the caller nothing. */
+static int unseal_proof(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct claim own;
+
+    return prover_claim(f, NULL, &own, e)
+               ?: prover_respond(f, &own, rq->body, SUBJECT_UNSEAL, ret, e);
+}
+
+static int check_role(const struct machine *m, enum role allowed, struct err *e)
+{
+    return m->role == allowed ? 0
+                              : err_say(e, ERR_PERMISSION_DENIED,
+                                        "this machine may join only as a %s", role_names[allowed]);
+}
+
+static int prove_by_token(struct fleet *f, const struct json *proof, const struct machine *m,
+                          struct applicant *ret, struct err *e)
+{
+    enum role role = ROLE_WORKER;
+
+    /* A machine that was admitted may complete its joining after the token has ended. */
+    if (ret->invited)
+        return 0;
+    const int r = registry_check_token(f, text_member(&f->a, proof, "secret"), &role, e)
+                      ?: check_role(m, role, e);
+    ret->invited = r == 0;
+    return r;
+}
+
+static int prove_by_tpm(struct fleet *f, const struct json *proof, const struct machine *m,
+                        struct applicant *ret, struct err *e)
+{
+    struct claim *proven = arena_alloc(&f->a, sizeof *proven);
+
+    assert(proven);
+    const int r = trust_verify(f, proof, &(struct purpose){m->key, SUBJECT_JOIN}, proven, e);
+    if (r < 0)
+        return r;
+    ret->claim = proven;
+    return json_get(proof, "secret") ? prove_by_token(f, proof, m, ret, e) : 0;
+}
+
+/* Decides whether the proof of a request entitles m to its role, and sets m->tpm. */
+static int check_proof(struct fleet *f, const struct request *rq, struct machine *m, struct err *e)
+{
+    static const struct {
+        const char *type;
+        int (*check)(struct fleet *f, const struct json *proof, const struct machine *m,
+                     struct applicant *ret, struct err *e);
+    } kinds[] = {{"token", prove_by_token}, {"tpm", prove_by_tpm}};
+    const struct json *proof = json_get(rq->body, "proof");
+    struct machine known = {0};
+    int r = find_own_record(f, rq, &known, e) ?: check_role(m, known.role, e);
+    struct applicant who = {.invited = r == 0};
+
+    if (r < 0 && r != ERR_NOT_FOUND)
+        return r;
+    if (who.invited && !f->roster.settings.trust.required)
+        return 0;
+    if (who.invited)
+        m->tpm = known.tpm;
+    r = err_say(e, ERR_PERMISSION_DENIED, "this server takes no such proof");
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (slice_eq_str(json_get_str(proof, "type"), kinds[i].type))
+            r = kinds[i].check(f, proof, m, &who, e);
+    return r ?: trust_decide(f, who.claim, who.invited, m, e);
+}
+
+/* vault will trust this certificate, and take its common name for the machine's. */
+static int check_certificate(const struct request *rq, const struct machine *m, struct err *e)
+{
+    cleanup_x509 X509 *cert = x509_read_pem(slice_str(rq->cert));
+
+    if (!cert || X509_check_ca(cert) || !slice_eq_str(x509_common_name(rq->a, cert), m->name))
+        return err_say(e, ERR_USAGE,
+                       "the client's certificate must name the machine, and be no CA");
+    return 0;
+}
+
+static int join(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const bool dry_run = json_get_bool(rq->body, "dry_run", false);
+    struct machine m = {.name = text_member(rq->a, rq->body, "name"),
+                        .address = text_member(rq->a, rq->body, "address"),
+                        .key = rq->key};
+    int r = machine_check_address(m.address, e)
+                ?: role_parse(text_member(rq->a, rq->body, "role"), &m.role, e);
+
+    r = r ?: check_proof(f, rq, &m, e);
+    if (r == 0)
+        r = dry_run ? membership_check_new(f, &m, e)
+                    : check_certificate(rq, &m, e) ?: membership_admit(f, &m, rq->cert, e);
+    if (r < 0)
+        return r;
+    if (!dry_run)
+        log_info("agent", "admitted a machine", LOG_STR("machine", m.name),
+                 LOG_STR("address", m.address), LOG_STR("role", role_names[m.role]));
+    *ret = text_object(rq->a, "initial_cluster", f->initial_cluster ?: "", NULL);
+    json_set_cstr(*ret, "roster", roster_json(rq->a, &f->roster, &m));
+    if (m.role == ROLE_SERVER)
+        json_set_cstr(*ret, "etcd_limits", service_etcd_limits(f));
+    return 0;
+}
+
+/* A machine that is gone already gets the same response, so that it can repeat its request. */
+static int leave(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct machine m;
+    int r = find_own_record(f, rq, &m, e);
+
+    if (r == 0 && strcmp(m.name, f->self.name) == 0)
+        return err_say(e, ERR_USAGE, "a server leaves through another");
+    if (r == 0 && json_get_bool(rq->body, "dry_run", false))
+        r = membership_check_removal(f, m.name, e);
+    else if (r == 0 && (r = membership_remove(f, &m, e)) == 0)
+        log_info("agent", "a machine has left", LOG_STR("machine", m.name));
+    return r == ERR_NOT_FOUND ? 0 : r;
+}
+
+static int sign(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct json *certs = NULL;
+    const int r = ca_sign(f, rq->caller, json_get(rq->body, "csrs"),
+                          json_get_bool(rq->body, "backdate", false), &certs, e);
+
+    json_set_cstr(*ret, "certs", certs);
+    return r;
+}
+
+static int shares(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct json *keys = NULL;
+    const int r = vault_get_shares(f, &keys, e);
+
+    if (r == 0)
+        json_set_cstr(*ret, "keys", json_clone(rq->a, keys));
+    return r;
+}
+
+static int account_key(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *key;
+    const int r = kubernetes_account_key(f, &key, e);
+
+    json_set_cstr(*ret, "key", json_fmt(rq->a, "%s", key));
+    return r;
+}
+
+static int seal_key(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *key = "";
+    const int r = registry_refresh(f, NULL, e) ?: vulcand_get_key(f, &key, e);
+
+    json_set_cstr(*ret, "key", json_fmt(rq->a, "%s", key));
+    return r;
+}
+
+static int unseal(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const int r = vault_try_shares(f, json_get(rq->body, "keys"), e);
+
+    json_set_cstr(*ret, "keys_used", json_bool(rq->a, r == 0));
+    return MIN(r, 0);
+}
+
+/* The restart is only queued, because it may be that of this agent. The caller repeats the request
+ * until the service has another process. */
+static int restart(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const struct service *s = service_find(text_member(rq->a, rq->body, "service"));
+    const char *pid = "", *state = "";
+
+    if (!s || !s->unit || !service_applies(f, s))
+        return err_say(e, ERR_USAGE, "this machine has no such service");
+    int r = unit_show(f, s->unit, "MainPID", &pid, e)
+                ?: unit_show(f, s->unit, "ActiveState", &state, e);
+    const bool active = strcmp(state, "active") == 0 && strcmp(pid, "0") != 0;
+    if (r == 0 && active && slice_eq_str(json_get_str(rq->body, "replace"), pid))
+        r = unit_queue(f, s->reload_replaces ? UNIT_RELOAD : UNIT_RESTART, s->unit, e);
+    json_set_cstr(*ret, "pid", json_cstr(rq->a, pid));
+    json_set_cstr(*ret, "active", json_bool(rq->a, active));
+    return r < 0 ? ERR_UNAVAILABLE : 0;
+}
+
+static int update(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return rollout_record(f, rq->caller, rq->body, e);
+}
+
+static int usage(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return usage_measure(f, json_get_bool(rq->body, "pods", false), ret, e);
+}
+
+static int pod_log(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *text = "";
+    const int r = pod_read_log(f, text_member(rq->a, rq->body, "pod"),
+                               text_member(rq->a, rq->body, "app"), &text, e);
+
+    *ret = text_object(rq->a, "text", text, NULL);
+    return r;
+}
+
+static const struct route routes[] = {
+    {"/v1/hello", hello, CALLER_ANYONE, QUEUE_NONE},
+    {"/v1/join/challenge", challenge, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
+    {"/v1/join", join, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
+    {"/v1/leave", leave, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
+    {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
+    {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
+    {"/v1/usage", usage, CALLER_SERVER, QUEUE_PODS},
+    {"/v1/log", pod_log, CALLER_SERVER, QUEUE_PODS},
+    {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
+    {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true},
+    {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
+     .attested = true},
+    {"/v1/shares", shares, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
+     .attested = true},
+    {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
+    {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
+    {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true, .attested = true},
+    {"/v1/seal-key", seal_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true, .attested = true},
+    {"/v1/unseal/proof", unseal_proof, CALLER_SERVER, QUEUE_TPM, .servers_only = true},
+    {"/v1/unseal", unseal, CALLER_SERVER, QUEUE_OPERATOR, .servers_only = true},
+};
+
+const struct route *route_find(const struct fleet *f, struct slice path)
+{
+    for (const struct route *r = routes; r < routes + ARRAY_LEN(routes); r++)
+        if (slice_eq_str(path, r->path) && (!r->servers_only || f->self.role == ROLE_SERVER))
+            return r;
+    return NULL;
+}
+
+static int check_caller(const struct route *route, const struct machine *m, const char *key,
+                        struct err *e)
+{
+    if (!m || m->removing || strcmp(m->key, key) != 0)
+        return err_say(e, ERR_USER_NOT_FOUND, "it knows no machine with this key");
+    if (route->caller == CALLER_SERVER && m->role != ROLE_SERVER)
+        return err_say(e, ERR_PERMISSION_DENIED, "only a server may ask for that");
+    return 0;
+}
+
+int route_authorize(const struct fleet *f, const struct route *route, struct request *rq,
+                    struct err *e)
+{
+    if (route->caller == CALLER_ANYONE)
+        return 0;
+    rq->caller = roster_find_key(&f->roster, rq->key);
+    return check_caller(route, rq->caller, rq->key, e);
+}
+
+static int check_attested(struct fleet *f, const struct request *rq, struct err *e)
+{
+    const struct json *csrs = json_get(rq->body, "csrs"), *proof = json_get(rq->body, "proof");
+    const struct purpose purpose = {rq->key, attestation_subject(rq->a, rq->body)};
+    struct claim proven;
+    const int r = proof ? trust_verify(f, proof, &purpose, &proven, e) : 0;
+
+    return r ?: trust_check_member(f, rq->caller, csrs, proof ? &proven : NULL, e);
+}
+
+int route_serve(struct fleet *f, const struct route *route, struct request *rq, struct json **ret,
+                struct err *e)
+{
+    int r = route_authorize(f, route, rq, e);
+
+    if (r == 0 && route->needs_quorum) {
+        struct machine now;
+        r = registry_get_machine(f, rq->caller->name, &now, e);
+        if (r == 0 || r == ERR_NOT_FOUND)
+            r = check_caller(route, r == 0 ? &now : NULL, rq->key, e);
+    }
+    if (r == 0 && route->attested)
+        r = check_attested(f, rq, e);
+    *ret = json_obj(rq->a);
+    return r ?: route->handle(f, rq, ret, e);
+}

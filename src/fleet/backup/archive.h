@@ -1,0 +1,35 @@
+/*
+ * archive: the file of a backup (docs/formats/fleet.md), a tar archive with checksums.
+ *
+ * Files of any size pass through one buffer. The snapshots in it are opaque here.
+ */
+#ifndef FLEET_ARCHIVE_H
+#define FLEET_ARCHIVE_H
+
+#include "fleet/core/roster.h"
+
+#define ARCHIVE_ETCD  "etcd.db"
+#define ARCHIVE_VAULT "vault.snap" /* only with STORAGE_RAFT */
+
+struct manifest {
+    int64_t time_s, revision;
+    const char *server;       /* that has made the backup */
+    struct roster roster;     /* Only its settings and servers are stored. */
+    struct json *etcd_limits; /* Of that server, or NULL. */
+    const char *digest; /* Set by archive_read: in hexadecimal, and different for each backup. */
+};
+
+/* Writes the archive to fd, with the snapshots that lie in dir. Returns 0 or a negated errno. */
+int archive_write(struct arena *a, int fd, const struct manifest *m, const char *dir,
+                  struct err *e);
+
+/* Reads all of the archive from the beginning of fd, and verifies its checksums. Unless name is
+ * NULL, that snapshot is also written to a new file in dir, which is worthless after a failure.
+ * Returns 0, ERR_FORMAT, ERR_DATA_DAMAGED or a negated errno. */
+int archive_read(struct arena *a, int fd, const char *name, const char *dir, struct manifest *ret,
+                 struct err *e);
+/* The same for the regular file at path, which the message names. */
+int archive_read_file(struct arena *a, const char *path, const char *name, const char *dir,
+                      struct manifest *ret, struct err *e);
+
+#endif

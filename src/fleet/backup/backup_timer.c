@@ -1,0 +1,39 @@
+#include "fleet/backup/backup_timer.h"
+
+#include "fleet/client/unit.h"
+
+#define SERVICE "stead-backup.service"
+
+/* An operator who makes backups in another way may have masked it. */
+static int start(struct fleet *f, const void *ctx, struct err *e)
+{
+    const char *state;
+    const int r = unit_show(f, BACKUP_TIMER, "LoadState", &state, e);
+
+    if (r < 0 || strcmp(state, "masked") == 0)
+        return r;
+    return unit_enable(f, BACKUP_TIMER, e);
+}
+
+static int stop(struct fleet *f, const void *ctx, struct err *e)
+{
+    const char *state;
+    int r = unit_show(f, BACKUP_TIMER, "LoadState", &state, e);
+
+    if (r < 0 || strcmp(state, "loaded") != 0)
+        return r;
+    r = unit_disable(f, BACKUP_TIMER, e);
+    return r ?: unit_do(f, UNIT_STOP, SERVICE, UNIT_WAIT_S, e);
+}
+
+void backup_timer_plan_start(struct plan *p)
+{
+    if (p->fleet->self.role == ROLE_SERVER)
+        plan_add(p, start, NULL, "start " BACKUP_TIMER);
+}
+
+void backup_timer_plan_stop(struct plan *p)
+{
+    if (p->fleet->self.role == ROLE_SERVER)
+        plan_add(p, stop, NULL, "disable " BACKUP_TIMER);
+}

@@ -1,0 +1,47 @@
+#include "fleet/backup/root_token.h"
+
+#include "base/base64.h"
+#include "fleet/client/vault.h"
+
+/* It keeps the root token in memory, so that a command that is typed again can revoke it. */
+#define TOKEN_FILE RUN_DIR "/root-token"
+
+int root_token_make(struct fleet *f, const struct json *shares, struct err *e)
+{
+    static const char attempt[] = "sys/generate-root/attempt";
+    struct json *begun = NULL, *status = NULL;
+    int r = vault_call_anonymous(f, "DELETE", attempt, NULL, NULL, e);
+    size_t n = 0;
+
+    r = r ?: vault_call_anonymous(f, "PUT", attempt, json_obj(&f->a), &begun, e);
+    json_each (share, shares) {
+        const struct json *body = text_object(&f->a, "key", text_copy(&f->a, share->text), "nonce",
+                                              text_member(&f->a, begun, "nonce"), NULL);
+        r = r ?: vault_call_anonymous(f, "PUT", "sys/generate-root/update", body, &status, e);
+    }
+    if (r < 0 || !json_get_bool(status, "complete", false)) {
+        (void)vault_call_anonymous(f, "DELETE", attempt, NULL, NULL, &(struct err){0});
+        return r ?: err_say(e, ERR_USAGE, "vault needs more different unseal keys");
+    }
+    const struct slice otp = json_get_str(begun, "otp");
+    const struct slice encoded = json_get_str(status, "encoded_token");
+    uint8_t *token = arena_alloc(&f->a, base64_decoded_max(encoded.n) + 1);
+    assert(token);
+    if (base64_decode_any(encoded, token, &n) < 0 || n == 0 || n != otp.n)
+        return err_say(e, ERR_MALFORMED, "vault has made no root token");
+    for (size_t i = 0; i < n; i++)
+        token[i] ^= otp.p[i];
+    f->vault_token = text_copy(&f->a, slice_of(token, n));
+    return fleet_write_file(f, TOKEN_FILE, f->vault_token, 0600, NULL, e);
+}
+
+int root_token_revoke(struct fleet *f, struct err *e)
+{
+    int r = fleet_read_file(f, TOKEN_FILE, &f->vault_token, e);
+
+    r = r ?: vault_call(f, "POST", "auth/token/revoke-self", NULL, NULL, e);
+    f->vault_token = NULL;
+    if (r == 0 || r == -ENOENT || r == ERR_PERMISSION_DENIED)
+        return fleet_remove_file(TOKEN_FILE, e);
+    return r;
+}

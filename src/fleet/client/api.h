@@ -1,0 +1,43 @@
+/*
+ * api: requests to the agents of the fleet's machines (docs/components/fleet.md), and the form in
+ * which they report a failure.
+ *
+ * The caller shows the key of its MACHINE_FILE. It accepts an agent that has the key which the
+ * roster names, whether or not its certificate has ended, or a current server's certificate from
+ * the fleet's CA. So machines find each other again after any time, and after a restore.
+ */
+#ifndef FLEET_API_H
+#define FLEET_API_H
+
+#include "fleet/client/https.h"
+
+#define AGENT_COMMON_NAME "stead-agent"
+/* Longer than the agent's own waits for etcd and vault, so that its reason arrives. */
+#define API_TIMEOUT_MS 20000
+
+/* Sends a POST to the machine's agent. body and ret may be NULL. Returns 0, a failure of
+ * https_send, or the agent's own code with its message. */
+int api_call(struct fleet *f, const struct machine *to, const char *path, const struct json *body,
+             unsigned timeout_ms, struct json **ret, struct err *e);
+/* The same, and a worker's response may be as large as a server's. It is for asking one machine. */
+int api_call_large(struct fleet *f, const struct machine *to, const char *path,
+                   const struct json *body, unsigned timeout_ms, struct json **ret, struct err *e);
+/* The same for a request that the caller has put together. */
+typedef int api_sender(struct fleet *f, const struct https_request *rq, struct json **ret,
+                       struct err *e);
+api_sender api_send;
+/* Asks the agent at an address for its role, time and CA. Nothing proves who responds. */
+int api_hello(struct fleet *f, const char *address, unsigned timeout_ms, struct json **ret,
+              struct err *e);
+/* Asks the other servers in turn, until one succeeds or refuses for good. ERR_NOT_FOUND means that
+ * there is no other server. */
+int api_call_servers(struct fleet *f, const char *path, const struct json *body, struct json **ret,
+                     struct err *e);
+/* The same with a sender that has more to do with each server than api_send. */
+int api_call_servers_by(struct fleet *f, api_sender *send, const char *path,
+                        const struct json *body, struct json **ret, struct err *e);
+
+/* Makes the body of a response that reports a failure, and gives its HTTP status. */
+struct json *api_failure(struct arena *a, int code, const char *message, int *ret_status);
+
+#endif

@@ -1,0 +1,230 @@
+#include "fleet/client/vault.h"
+
+#include "cli/ask.h"
+#include "fleet/cert.h"
+#include "fleet/client/https.h"
+#include "fleet/identity.h"
+#include "fleet/core/token.h"
+
+#define TIMEOUT_MS       10000 /* vault waits up to 7.5 s for etcd. */
+#define PROBE_TIMEOUT_MS 1500
+#define SHARES_PATH      VAULT_STORE "/unseal"
+
+static int failure_of(struct fleet *f, const char *path, int status, const struct json *response,
+                      struct err *e)
+{
+    const struct json *errors = json_get(response, "errors");
+    const char *message = errors && errors->first ? text_copy(&f->a, errors->first->text) : "";
+    const int code = status == 404   ? ERR_NOT_FOUND
+                     : status == 403 ? ERR_PERMISSION_DENIED
+                     : status == 400 ? ERR_USAGE
+                                     : ERR_UNAVAILABLE;
+
+    if (status == 503 && strstr(message, "sealed"))
+        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' on a server");
+    return err_say(e, code, "vault's %s: status %d%s%s", path, status, *message ? ": " : "",
+                   text_printable(&f->a, message));
+}
+
+static int request(struct fleet *f, struct https_request rq, struct json **ret, struct err *e)
+{
+    const struct identity *id = identity_find("vault");
+    const char *file = identity_file(&f->a, id), *path = rq.path;
+    cleanup_x509 X509 *cert = NULL;
+    struct json *response;
+    const int r = x509_read_file(file, &cert);
+
+    if (r < 0)
+        return err_set(e, r, "read %s", file);
+    rq.host = LOOPBACK;
+    rq.port = PORT_VAULT;
+    rq.path = text_fmt(&f->a, "/v1/%s", path);
+    rq.tls = (struct tls_files){.cert = MACHINE_FILE,
+                                .key = MACHINE_FILE,
+                                .trusted_ca = CA_FILE,
+                                .allowed_cn = identity_common_name(&f->a, id, &f->self),
+                                .pinned_key = cert_fingerprint(f, cert)};
+    rq.timeout_ms = rq.timeout_ms ?: TIMEOUT_MS;
+    const int status = https_send(f, &rq, &response, e);
+    if (status < 0)
+        return err_wrap(e, status, "vault");
+    if (status >= 300)
+        return failure_of(f, path, status, response, e);
+    if (ret)
+        *ret = response;
+    return 0;
+}
+
+int vault_call_anonymous(struct fleet *f, const char *method, const char *path,
+                         const struct json *body, struct json **ret, struct err *e)
+{
+    return request(f, (struct https_request){.method = method, .path = path, .body = body}, ret, e);
+}
+
+static int log_in(struct fleet *f, struct err *e)
+{
+    const char *role = text_fmt(&f->a, "server.%s", f->self.name);
+    struct json *response = NULL;
+    const int r = vault_call_anonymous(f, "POST", VAULT_AUTH "/login",
+                                       text_object(&f->a, "name", role, NULL), &response, e);
+
+    /* The caller must not take this for a refusal of its own request. */
+    if (r < 0)
+        return fleet_is_transient(r) ? r : ERR_INTERNAL;
+    f->vault_token = text_member(&f->a, json_get(response, "auth"), "client_token");
+    return 0;
+}
+
+int vault_call(struct fleet *f, const char *method, const char *path, const struct json *body,
+               struct json **ret, struct err *e)
+{
+    const int r = f->vault_token ? 0 : log_in(f, e);
+    const struct https_request rq = {
+        .method = method, .path = path, .body = body, .vault_token = f->vault_token};
+
+    return r ?: request(f, rq, ret, e);
+}
+
+static int read_state(struct fleet *f, unsigned timeout_ms, unsigned *ret_threshold, struct err *e)
+{
+    const struct https_request rq = {
+        .method = "GET", .path = "sys/seal-status", .timeout_ms = timeout_ms};
+    struct json *status = NULL;
+    const int r = request(f, rq, &status, e);
+
+    if (r < 0)
+        return r;
+    if (ret_threshold)
+        *ret_threshold = (unsigned)json_get_i64(status, "t", 0);
+    if (!json_get_bool(status, "initialized", false))
+        return VAULT_UNINITIALIZED;
+    return json_get_bool(status, "sealed", true) ? VAULT_SEALED : VAULT_UNSEALED;
+}
+
+int vault_state(struct fleet *f, unsigned *ret_threshold, struct err *e)
+{
+    return read_state(f, TIMEOUT_MS, ret_threshold, e);
+}
+
+int vault_probe(struct fleet *f, struct err *e)
+{
+    return read_state(f, PROBE_TIMEOUT_MS, NULL, e);
+}
+
+static int join_raft(struct fleet *f, struct err *e)
+{
+    int r = err_say(e, ERR_CONFIG, "vault is not initialized");
+
+    if (f->roster.settings.storage != STORAGE_RAFT)
+        return r;
+    roster_each_server (m, &f->roster) {
+        const char *url = text_fmt(&f->a, "https://%s:%d", m->address, PORT_VAULT);
+        const struct json *body = text_object(&f->a, "leader_api_addr", url, "leader_ca_cert",
+                                              f->roster.settings.ca, NULL);
+        if (r < 0 && strcmp(m->name, f->self.name) != 0)
+            r = vault_call_anonymous(f, "POST", "sys/storage/raft/join", body, NULL, e);
+    }
+    return r < 0 ? ERR_UNAVAILABLE : 0;
+}
+
+int vault_try_shares(struct fleet *f, const struct json *shares, struct err *e)
+{
+    struct json *reset = json_obj(&f->a), *status = NULL;
+    /* The shares of two tasks must not be mixed in one attempt. */
+    cleanup_close int lock = fleet_lock("unseal", TIMEOUT_MS, e);
+    int r = lock < 0 ? lock : vault_state(f, NULL, e);
+
+    if (r < 0 || r == VAULT_UNSEALED)
+        return r;
+    json_set_cstr(reset, "reset", json_bool(&f->a, true));
+    r = r == VAULT_UNINITIALIZED ? join_raft(f, e) : 0;
+    r = r ?: vault_call_anonymous(f, "PUT", "sys/unseal", reset, NULL, e);
+    json_each (share, shares) {
+        const struct json *body = text_object(&f->a, "key", text_copy(&f->a, share->text), NULL);
+        r = r ?: vault_call_anonymous(f, "PUT", "sys/unseal", body, &status, e);
+        if (r < 0 || !json_get_bool(status, "sealed", true))
+            return r;
+    }
+    if (r < 0)
+        return r;
+    /* A node that has just joined a Raft cluster stays sealed until it has the data. */
+    if (status && json_get_i64(status, "progress", 0) == 0)
+        return err_say(e, ERR_UNAVAILABLE, "vault has taken the shares, and waits for its data");
+    (void)vault_call_anonymous(f, "PUT", "sys/unseal", reset, NULL, e);
+    return err_say(e, ERR_USAGE, "vault needs %" PRId64 " different unseal keys",
+                   json_get_i64(status, "t", 0));
+}
+
+int vault_unseal(struct fleet *f, const struct json *shares, struct err *e)
+{
+    const int r = vault_try_shares(f, shares, e);
+
+    return MIN(r, 0);
+}
+
+int vault_ask_shares(struct fleet *f, unsigned n, struct json **ret, struct err *e)
+{
+    *ret = json_arr(&f->a);
+    for (bool more = true; more && (*ret)->n < n;) {
+        const char *question = text_fmt(&f->a, "Unseal key %zu of %u: ", (*ret)->n + 1, n);
+        const bool terminal = isatty(STDIN_FILENO);
+        cleanup_free char *line = terminal ? ask_secret(question) : ask_line(&more);
+        const size_t before = (*ret)->n;
+        /* A file may hold all that 'stead init' has printed, and the operator's notes. */
+        struct slice rest = slice_str(line), share;
+        while ((*ret)->n < n && (share = token_next_share(&rest)).n)
+            json_add(*ret, json_cstr(&f->a, text_copy(&f->a, share)));
+        if (terminal && *line && (*ret)->n == before)
+            (void)fputs("That is no unseal key, which has 44 characters.\n", stderr);
+        more &= *line || !terminal;
+        explicit_bzero(line, strlen(line));
+    }
+    if ((*ret)->n < n)
+        return err_say(e, ERR_USAGE,
+                       "vault needs %u unseal keys, and %zu were given; each has 44 characters, "
+                       "and a file of them is ASCII or UTF-8",
+                       n, (*ret)->n);
+    return 0;
+}
+
+int vault_raft_members(struct fleet *f, struct members *ret, struct err *e)
+{
+    struct json *response = NULL;
+    const int r = vault_call(f, "GET", "sys/storage/raft/autopilot/state", NULL, &response, e);
+    const struct json *nodes = json_get(json_get(response, "data"), "servers");
+
+    if (r < 0 || !nodes)
+        return r ?: err_say(e, ERR_MALFORMED, "vault has not listed its nodes");
+    *ret = (struct members){arena_alloc(&f->a, nodes->n * sizeof *ret->v)};
+    assert(ret->v);
+    json_each (node, nodes) {
+        const char *name = text_copy(&f->a, node->key);
+        ret->v[ret->n++] =
+            (struct member){.name = name,
+                            .peer_url = name,
+                            .voter = !slice_eq_str(json_get_str(node, "status"), "non-voter"),
+                            .up = json_get_bool(node, "healthy", false)};
+    }
+    return 0;
+}
+
+int vault_put_shares(struct fleet *f, const struct json *shares, struct err *e)
+{
+    struct json *body = json_obj(&f->a);
+
+    if (f->roster.settings.manual_unseal)
+        return 0;
+    json_set_cstr(body, "keys", json_clone(&f->a, shares));
+    return vault_call(f, "PUT", SHARES_PATH, body, NULL, e);
+}
+
+int vault_get_shares(struct fleet *f, struct json **ret, struct err *e)
+{
+    struct json *response = NULL;
+    const int r = vault_call(f, "GET", SHARES_PATH, NULL, &response, e);
+
+    *ret = json_get(json_get(response, "data"), "keys");
+    if (r == ERR_NOT_FOUND || (r == 0 && !*ret))
+        return err_say(e, ERR_PERMISSION_DENIED, "vault keeps no unseal keys");
+    return r;
+}

@@ -1,0 +1,52 @@
+/*
+ * vault: requests to the vault on this server, and its unsealing.
+ *
+ * The server is recognized by the key in its certificate file, so it can be unsealed after that
+ * certificate has ended. Unless the task has a token, it logs in with the key of MACHINE_FILE.
+ */
+#ifndef FLEET_VAULT_H
+#define FLEET_VAULT_H
+
+#include "fleet/fleet.h"
+#include "fleet/core/quorum.h"
+
+#define VAULT_UNIT  "stead-vault"
+#define VAULT_AUTH  "auth/stead"
+#define VAULT_PKI   "stead-pki"
+#define VAULT_STORE "stead"
+
+enum vault_state { VAULT_UNINITIALIZED, VAULT_SEALED, VAULT_UNSEALED };
+
+/* Sends a request to a path without "/v1/". body and ret may be NULL. Returns 0 and the whole
+ * response, or ERR_NOT_FOUND, ERR_PERMISSION_DENIED, ERR_USAGE, ERR_SEALED, ERR_UNAVAILABLE or a
+ * failure of https_send. */
+int vault_call(struct fleet *f, const char *method, const char *path, const struct json *body,
+               struct json **ret, struct err *e);
+/* The same for a path that needs no token. */
+int vault_call_anonymous(struct fleet *f, const char *method, const char *path,
+                         const struct json *body, struct json **ret, struct err *e);
+
+/* Returns an enum vault_state, or a failure. ret_threshold, the number of shares that unseal it,
+ * may be NULL. */
+int vault_state(struct fleet *f, unsigned *ret_threshold, struct err *e);
+/* The same with a short time limit, which a busy vault may miss. It is for the reports and the
+ * agent's rounds, which are repeated and must not hang with vault. */
+int vault_probe(struct fleet *f, struct err *e);
+/* Unseals it with an array of shares. A node with Raft storage that has no data first joins the
+ * other servers. ERR_USAGE means that the shares are wrong or too few. */
+int vault_unseal(struct fleet *f, const struct json *shares, struct err *e);
+/* The same, but it returns VAULT_UNSEALED if no shares were needed, so that 0 proves them right. */
+int vault_try_shares(struct fleet *f, const struct json *shares, struct err *e);
+/* Asks the operator for that many shares, at the terminal or as lines of standard input. */
+int vault_ask_shares(struct fleet *f, unsigned n, struct json **ret, struct err *e);
+
+/* Lists the nodes of a vault with Raft storage as its leader sees them. A node's name is its
+ * machine's, and stands for its peer URL too. */
+int vault_raft_members(struct fleet *f, struct members *ret, struct err *e);
+
+/* Unless the fleet is unsealed by hand, vault keeps the shares, and a server that starts gets them
+ * from one that is unsealed. vault_get_shares returns ERR_PERMISSION_DENIED if it keeps none. */
+int vault_put_shares(struct fleet *f, const struct json *shares, struct err *e);
+int vault_get_shares(struct fleet *f, struct json **ret, struct err *e);
+
+#endif

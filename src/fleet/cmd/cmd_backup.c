@@ -1,0 +1,325 @@
+#include <dirent.h>
+#include <fnmatch.h>
+#include <poll.h>
+#include <sys/statvfs.h>
+#include <time.h>
+
+#include "base/file.h"
+#include "cli/text_table.h"
+#include "fleet/backup/archive.h"
+#include "fleet/cmd/command.h"
+#include "fleet/client/etcd.h"
+#include "fleet/registry.h"
+#include "fleet/service.h"
+#include "fleet/backup/snapshot.h"
+#include "fleet/client/unit.h"
+#include "fleet/client/vault.h"
+#include "fleet/vulcand.h"
+
+#define DEFAULT_DIR "/var/backups/stead"
+#define DIGIT2      "[0-9][0-9]"
+#define TIME_GLOB   DIGIT2 DIGIT2 DIGIT2 DIGIT2 "T" DIGIT2 DIGIT2 DIGIT2 "Z"
+/* etcd and vault refuse writes below 64 MiB, and they may share the disk with the backups. */
+#define SPARE_BYTES  (UINT64_C(128) * 1024 * 1024)
+#define WAIT_S       10     /* An election passes within this time. */
+#define LOCK_WAIT_MS 600000 /* The timer's backup may be under way. */
+
+struct options {
+    char *dir, *verify;
+    uint64_t keep;
+    bool without_quorum;
+};
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_STR("dir", struct options, dir, .arg = "DIR", .help = "where the file is made (default " DEFAULT_DIR ")"),
+    OPT_U64("keep", struct options, keep, .min = 1, .help = "afterwards, remove this server's backups of this fleet from the directory, except so many of the newest (default: remove none)"),
+    OPT_BOOL("without-quorum", struct options, without_quorum, .help = "save what this server has, although it cannot tell whether that is current"),
+    OPT_STR("verify", struct options, verify, .arg = "FILE", .help = "make no backup, and check this one; it works on any machine, and needs room in $TMPDIR or /var/tmp"),
+    OPT_END,
+};
+/* clang-format on */
+
+struct backup {
+    const struct options *options;
+    const char *dir;
+    const char *prefix;  /* of the names of this server's backups */
+    const char *scratch; /* A directory in dir, which has the file until it is verified. */
+    struct manifest manifest;
+    const char *name;
+    int64_t size;
+};
+
+static const char *time_text(struct fleet *f, int64_t time_s, bool for_name)
+{
+    const time_t t = time_s;
+    struct tm tm = {0};
+    char text[64] = "";
+
+    if (!gmtime_r(&t, &tm) ||
+        !strftime(text, sizeof text, for_name ? "%Y%m%dT%H%M%SZ" : "%Y-%m-%d %H:%M:%S UTC", &tm))
+        return "an unknown day";
+    return text_fmt(&f->a, "%s", text);
+}
+
+static int verify_in(struct fleet *f, const char *path, const char *scratch, struct err *e)
+{
+    struct manifest m = {0};
+    int64_t revision = 0;
+    int r = archive_read_file(&f->a, path, ARCHIVE_ETCD, scratch, &m, e);
+
+    r = r ?: snapshot_verify_etcd(f, scratch, &revision, e);
+    if (r == 0 && revision != m.revision)
+        r = err_say(e, ERR_DATA_DAMAGED, "%s has the snapshot of another revision", path);
+    if (r == 0 && m.roster.settings.storage == STORAGE_RAFT)
+        r = archive_read_file(&f->a, path, ARCHIVE_VAULT, scratch, &m, e)
+                ?: snapshot_verify_vault(f, scratch, e);
+    if (r == 0)
+        printf("%s is complete: the fleet %s at revision %" PRId64 ", saved by %s on %s\n", path,
+               m.roster.settings.id, m.revision, m.server, time_text(f, m.time_s, false));
+    return r;
+}
+
+static int verify(struct fleet *f, const char *path, struct err *e)
+{
+    const char *tmp = getenv("TMPDIR");
+    cleanup_free char *scratch =
+        xasprintf("%s/stead-backup-XXXXXX", tmp && *tmp ? tmp : "/var/tmp");
+
+    if (!mkdtemp(scratch))
+        return err_set(e, -errno, "make %s", scratch);
+    const int r = verify_in(f, path, scratch, e);
+    (void)file_remove_all(AT_FDCWD, scratch);
+    return r;
+}
+
+/* Each snapshot exists twice for a moment: alone, and in the archive or in its verification. */
+static int check_room(struct fleet *f, const struct backup *b, int64_t etcd_bytes, struct err *e)
+{
+    char have_text[TEXT_BYTES_MAX], need_text[TEXT_BYTES_MAX];
+    struct stat vault = {0};
+    struct statvfs fs;
+
+    if (f->roster.settings.storage == STORAGE_RAFT)
+        (void)stat(text_fmt(&f->a, "%s/store.db", f->vault_dir), &vault);
+    if (statvfs(b->dir, &fs) < 0)
+        return err_set(e, -errno, "look at %s", b->dir);
+    const uint64_t have = (uint64_t)fs.f_bavail * fs.f_frsize;
+    const uint64_t need = 2 * (uint64_t)(etcd_bytes + vault.st_blocks * 512) + SPARE_BYTES;
+    if (have >= need)
+        return 0;
+    return err_say(e, -ENOSPC, "%s has %s free, and a backup needs %s: make room, or give --dir",
+                   b->dir, text_bytes(have, have_text), text_bytes(need, need_text));
+}
+
+static int refresh(struct fleet *f, const struct backup *b, struct err *e)
+{
+    const int r = b->options->without_quorum ? 0 : registry_refresh(f, NULL, e);
+
+    if (r < 0)
+        etcd_disconnect(f);
+    return r;
+}
+
+/* A member that is cut off would save old data, and those backups would displace the good ones. */
+static int check_member(struct fleet *f, void *backup, struct err *e)
+{
+    const struct backup *b = backup;
+    cleanup_response Etcdserverpb__StatusResponse *status = NULL;
+    const int r = etcd_status(f, LOOPBACK, &status, e) ?: etcd_is_second(f, LOOPBACK, e);
+
+    if (r > 0)
+        return err_say(e, ERR_CONFIG, "this server's " SECOND_ETCD);
+    if (r < 0)
+        return err_wrap(e, r, "this server's etcd");
+    if (!status->leader && !b->options->without_quorum)
+        return err_say(e, ERR_NO_LEADER,
+                       "etcd has no leader, so this server's data may be old; --without-quorum "
+                       "saves it all the same");
+    return check_room(f, b, status->dbsize, e) ?: refresh(f, b, e);
+}
+
+static int save_vault(struct fleet *f, void *backup, struct err *e)
+{
+    return snapshot_save_vault(f, ((struct backup *)backup)->scratch, e);
+}
+
+static int save_snapshots(struct fleet *f, struct backup *b, struct err *e)
+{
+    const struct settings *s = &f->roster.settings;
+    const int64_t before = s->revision;
+    int r = snapshot_save_etcd(f, b->scratch, b->options->without_quorum, e);
+
+    if (r == 0 && s->storage == STORAGE_RAFT && (r = fleet_retry(f, WAIT_S, save_vault, b, e)) < 0)
+        return err_say(e, r, "%s%s", e->msg,
+                       b->options->without_quorum
+                           ? "; docs/guides/fleet-backups.md says how vault goes on alone"
+                           : "");
+    r = r ?: refresh(f, b, e) ?: snapshot_verify_etcd(f, b->scratch, &b->manifest.revision, e);
+    /* A rotation of the CA could leave the two snapshots with different issuers. */
+    if (r == 0 && (s->revision != before || b->manifest.revision < s->revision))
+        return err_say(e, ERR_UNAVAILABLE, "the fleet's settings have changed during the backup");
+    return r ?: s->storage == STORAGE_RAFT ? snapshot_verify_vault(f, b->scratch, e) : 0;
+}
+
+static int pack(struct fleet *f, struct backup *b, struct err *e)
+{
+    const char *part = text_fmt(&f->a, "%s/backup.tar", b->scratch);
+    const char *path = text_fmt(&f->a, "%s/%s", b->dir, b->name);
+    cleanup_close int fd = open(part, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    struct manifest read_back;
+
+    if (fd < 0)
+        return err_set(e, -errno, "make %s", part);
+    b->manifest.roster = f->roster;
+    b->manifest.etcd_limits = service_etcd_limits(f);
+    int r = archive_write(&f->a, fd, &b->manifest, b->scratch, e);
+    if (r == 0 && fsync(fd) < 0)
+        r = err_set(e, -errno, "sync");
+    b->size = lseek(fd, 0, SEEK_CUR);
+    /* The verification is to read the disk, and not the cache. */
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    r = r ?: archive_read(&f->a, fd, NULL, NULL, &read_back, e);
+    if (r < 0)
+        return err_wrap(e, r, "%s", part);
+    r = rename(part, path) < 0 ? -errno : file_sync_parent(AT_FDCWD, path);
+    return r < 0 ? err_set(e, r, "make %s", path) : 0;
+}
+
+/* Names have whole seconds, and no backup replaces another. */
+static void choose_name(struct fleet *f, struct backup *b)
+{
+    for (;; poll(NULL, 0, 250)) {
+        b->manifest = (struct manifest){.time_s = fleet_now_s(), .server = f->self.name};
+        b->name = text_fmt(&f->a, "%s-%s.tar", b->prefix, time_text(f, b->manifest.time_s, true));
+        if (access(text_fmt(&f->a, "%s/%s", b->dir, b->name), F_OK) < 0)
+            return;
+    }
+}
+
+static int attempt(struct fleet *f, void *backup, struct err *e)
+{
+    struct backup *b = backup;
+    /* A backup that was killed has left this directory. */
+    int r = file_remove_tree(AT_FDCWD, b->scratch, e) ?: check_member(f, b, e);
+
+    if (r < 0)
+        return r;
+    if (mkdir(b->scratch, 0700) < 0)
+        return err_set(e, -errno, "make %s", b->scratch);
+    if (!b->options->without_quorum)
+        vulcand_prepare_backup(f);
+    choose_name(f, b);
+    r = save_snapshots(f, b, e) ?: pack(f, b, e);
+    (void)file_remove_all(AT_FDCWD, b->scratch);
+    return r;
+}
+
+static int make(struct fleet *f, struct backup *b, struct err *e)
+{
+    const char *given = b->options->dir ?: DEFAULT_DIR;
+    /* Only the last directory is private: /var/backups is for other programs too. */
+    int r = b->options->dir ? 0 : file_make_dirs(AT_FDCWD, "/var/backups", 0755);
+
+    r = r ?: file_make_dirs(AT_FDCWD, given, 0700);
+    cleanup_free char *dir = r < 0 ? NULL : realpath(given, NULL);
+    if (!dir)
+        return err_set(e, r ?: -errno, "make the directory %s", given);
+    b->dir = text_fmt(&f->a, "%s", dir);
+    b->prefix = text_fmt(&f->a, "stead-%s-%s", f->roster.settings.id, f->self.name);
+    b->scratch = text_fmt(&f->a, "%s/.%s.part", dir, b->prefix);
+    return fleet_retry(f, WAIT_S, attempt, b, e);
+}
+
+static int by_name(const struct dirent **a, const struct dirent **b)
+{
+    return strcmp((*a)->d_name, (*b)->d_name);
+}
+
+/* Only older names count, so a clock that was once ahead does not cost the current backups. */
+static int remove_old(struct fleet *f, const struct backup *b, struct err *e)
+{
+    const char *pattern = text_fmt(&f->a, "%s-" TIME_GLOB ".tar", b->prefix);
+    cleanup_free struct dirent **entries = NULL;
+    int n = scandir(b->dir, &entries, NULL, by_name), r = 0;
+    uint64_t kept = 1;
+
+    if (n < 0)
+        return err_set(e, -errno, "list %s", b->dir);
+    while (n--) {
+        cleanup_free struct dirent *entry = entries[n];
+        if (fnmatch(pattern, entry->d_name, 0) == 0 && strcmp(entry->d_name, b->name) < 0 &&
+            ++kept > b->options->keep)
+            r = fleet_remove_file(text_fmt(&f->a, "%s/%s", b->dir, entry->d_name), e) ?: r;
+    }
+    return r;
+}
+
+static int write_record(struct fleet *f, const struct json *record, struct err *e)
+{
+    const char *text = text_fmt(&f->a, "%s\n", text_copy(&f->a, json_text(&f->a, record)));
+
+    return fleet_write_file(f, BACKUP_RECORD_FILE, text, 0600, NULL, e);
+}
+
+static int record_success(struct fleet *f, const struct backup *b, struct err *e)
+{
+    struct json *record = json_obj(&f->a);
+
+    json_set_cstr(record, "time_s", json_i64(&f->a, b->manifest.time_s));
+    json_set_cstr(record, "file", json_fmt(&f->a, "%s/%s", b->dir, b->name));
+    json_set_cstr(record, "size", json_i64(&f->a, b->size));
+    return write_record(f, record, e);
+}
+
+static void record_failure(struct fleet *f, const char *message)
+{
+    struct json *record = NULL;
+    struct err e = {0};
+    const char *text;
+
+    if (fleet_read_file(f, BACKUP_RECORD_FILE, &text, &e) < 0 ||
+        json_parse_object(&f->a, slice_str(text), &record, &e) < 0)
+        record = json_obj(&f->a);
+    json_set_cstr(record, "failed_s", json_i64(&f->a, fleet_now_s()));
+    json_set_cstr(record, "error", json_cstr(&f->a, text_printable(&f->a, message)));
+    if (write_record(f, record, &e) < 0)
+        fprintf(stderr, "stead backup: %s\n", e.msg);
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct backup b = {o};
+
+    if (o->verify && (o->dir || o->keep || o->without_quorum))
+        return err_say(e, ERR_USAGE, "--verify takes no other option");
+    if (o->keep && o->without_quorum)
+        return err_say(e, ERR_USAGE, "a backup --without-quorum displaces none: leave out --keep");
+    if (o->verify)
+        return verify(f, o->verify, e);
+    int r = unit_check_system(e) ?: fleet_load_member(f, ROLE_SERVER, e);
+    cleanup_close int lock = r < 0 ? r : fleet_lock("backup", LOCK_WAIT_MS, e);
+    if (lock < 0)
+        return lock;
+    r = make(f, &b, e);
+    if (r == 0) {
+        printf("%s/%s\n", b.dir, b.name);
+        r = record_success(f, &b, e) ?: o->keep ? remove_old(f, &b, e) : 0;
+    }
+    if (r < 0)
+        record_failure(f, e->msg);
+    return r;
+}
+
+const struct command command_backup = {
+    "backup",
+    .help =
+        "Saves the fleet's etcd and vault in one file, verifies that, and prints its name. Type "
+        "this on a server; stead-backup.timer does so on each, every six hours.\n\n"
+        "The file has etcd's keys in clear, and vault's secrets sealed. Copy it to another "
+        "machine. 'stead restore' needs it and the unseal keys.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .run = run,
+    .anywhere = true,
+};

@@ -1,0 +1,320 @@
+#include <stdarg.h>
+#include <sys/timex.h>
+
+#include "fleet/client/api.h"
+#include "fleet/cert.h"
+#include "fleet/cmd/command.h"
+#include "fleet/status/doctor.h"
+#include "fleet/client/host.h"
+#include "fleet/identity.h"
+#include "fleet/status/status.h"
+
+#define HELLO_TIMEOUT_MS 3000
+#define PEERS_NAMED_MAX  3 /* A fault of this machine's would otherwise be said of all others. */
+
+struct options {
+    char *server;
+};
+
+static const struct opt table[] = {
+    OPT_STR("server", struct options, server, .arg = "ADDRESS",
+            .help = "on a machine that is in no fleet, also check the way to this server"),
+    OPT_END,
+};
+
+PRINTF_LIKE(3, 0)
+static void say(const char *label, const char *advice, const char *fmt, va_list ap)
+{
+    printf("%-8s ", label);
+    vprintf(fmt, ap);
+    printf(*advice ? "\n         %s\n" : "%s\n", advice);
+}
+
+void doctor_problem(struct doctor *d, const char *advice, const char *fmt, ...)
+{
+    va_list ap;
+
+    d->problems++;
+    va_start(ap, fmt);
+    say("PROBLEM", advice, fmt, ap);
+    va_end(ap);
+}
+
+void doctor_warning(struct doctor *d, const char *advice, const char *fmt, ...)
+{
+    va_list ap;
+
+    d->warnings++;
+    va_start(ap, fmt);
+    say("warning", advice, fmt, ap);
+    va_end(ap);
+}
+
+static bool is_self(const struct doctor *d, const struct report *r)
+{
+    return strcmp(r->machine->name, d->f->self.name) == 0;
+}
+
+/* Returns false if the machine lacks its address, which all other findings would follow from. */
+static bool check_address(struct doctor *d)
+{
+    struct fleet *f = d->f;
+    struct err e = {0};
+
+    if (host_check_address(f->self.address, &e) == 0)
+        return true;
+    /* Only the key tells the original from another machine that has got the address. */
+    const struct https_request rq = {
+        f->self.address,
+        PORT_AGENT,
+        {.trusted_ca = CA_FILE, .allowed_cn = "-", .pinned_key = f->self.key},
+        .method = "POST",
+        .path = "/v1/hello",
+        .body = json_obj(&f->a),
+        .timeout_ms = HELLO_TIMEOUT_MS};
+    if (api_send(f, &rq, NULL, &(struct err){0}) == 0)
+        doctor_problem(d,
+                       "Type 'stead leave --local' here, which leaves the original alone, and join "
+                       "under another name.",
+                       "this is a copy of the disk of %s, which runs at %s", f->self.name,
+                       f->self.address);
+    else if (f->self.role == ROLE_SERVER)
+        doctor_problem(d,
+                       "Give it that address again. Replace a server only while 'stead status' on "
+                       "another shows a quorum.",
+                       "%s, the address of %s", e.msg, f->self.name);
+    else
+        doctor_problem(
+            d,
+            text_fmt(&f->a,
+                     "Give it that address again. Or type 'stead leave --local' and join "
+                     "anew; if this is no copy of its disk, 'stead remove %s' on a "
+                     "server frees the name.",
+                     f->self.name),
+            "%s, the address of %s", e.msg, f->self.name);
+    return false;
+}
+
+static bool check_membership(struct doctor *d)
+{
+    const char *id = "";
+    size_t refusing = 0, knowing = 0, twins = 0;
+    struct err e = {0};
+
+    if (d->f->stage == STAGE_NONE)
+        return false;
+    if (d->f->stage != STAGE_MEMBER && fleet_load_member(d->f, ROLE_WORKER, &e) < 0)
+        doctor_problem(d, "Mend first what else is found here.", "%s", e.msg);
+    for (size_t i = 0; i < d->n_servers; i++) {
+        refusing += d->servers[i].code == ERR_USER_NOT_FOUND;
+        knowing += d->servers[i].json != NULL;
+    }
+    if (d->f->stage == STAGE_MEMBER && refusing && !knowing)
+        doctor_problem(d,
+                       "If 'stead status' on a server does not list it, type 'stead leave --local' "
+                       "here, and join again.",
+                       "the servers do not know this machine");
+    for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
+        if (is_self(d, r))
+            id = text_member(&d->f->a, r->json, "machine_id");
+    for (const struct report *r = d->reports; *id && r < d->reports + d->n_reports; r++)
+        if (!is_self(d, r) && slice_eq_str(json_get_str(r->json, "machine_id"), id) &&
+            twins++ < PEERS_NAMED_MAX)
+            doctor_warning(d,
+                           "On the copy, while the reboot lock is free: 'systemd-id128 new "
+                           ">/etc/machine-id; touch /run/reboot-required'.",
+                           "%s has the same /etc/machine-id, so one disk is a copy of the other",
+                           r->machine->name);
+    return true;
+}
+
+/* The units have a check of their own. */
+static bool check_health(struct doctor *d)
+{
+    const unsigned before = d->problems;
+    struct arena *a = &d->f->a;
+
+    if (d->f->stage != STAGE_MEMBER)
+        return false;
+    for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++) {
+        if (!is_self(d, r))
+            continue;
+        json_each (problem, json_get(r->json, "problems")) {
+            const char *text = status_clean(a, problem->text);
+            if (strncmp(text, "stead-", strlen("stead-")) != 0)
+                doctor_problem(d, status_advice(text) ?: "'stead status' shows the other servers.",
+                               "%s", text);
+        }
+        const struct slice why =
+            r->failure ? slice_str(r->failure) : json_get_str(r->json, "agent_problem");
+        if (json_get_bool(r->json, "seal_fails", false))
+            doctor_problem(d, "'journalctl -u stead-vault' has the cause.",
+                           "vault would not unseal by itself after a restart");
+        const struct slice unattested = json_get_str(r->json, "attestation_problem");
+        if (why.n && unattested.n)
+            doctor_problem(d,
+                           "Certificates need a quote that fits the policy: 'stead trust check "
+                           "POLICY' compares this machine with it.",
+                           "it is not attested: %s", status_clean(a, unattested));
+        else if (why.n && d->problems == before)
+            doctor_problem(d, "'journalctl -e -u stead-fleet' has its log.", "the agent fails: %s",
+                           status_clean(a, why));
+        const char *warning = status_clean(a, json_get_str(r->json, "warning"));
+        if (*warning)
+            doctor_problem(d, status_advice(warning) ?: "Its journal has more.", "%s", warning);
+    }
+    return true;
+}
+
+static bool check_clock(struct doctor *d)
+{
+    static const char advice[] = "Check 'date' and 'timedatectl' on each. Where the time is not "
+                                 "synchronized, type 'timedatectl set-ntp true'.";
+    struct timex query = {0}; /* Without modes, it only reads. */
+    const int state = adjtimex(&query);
+
+    if (state < 0)
+        doctor_warning(d, "", "not checked: whether the clock is synchronized: %s",
+                       strerror(errno));
+    else if (state == TIME_ERROR)
+        doctor_warning(d, "Type 'timedatectl set-ntp true', unless the host sets this clock.",
+                       "nothing keeps the clock synchronized");
+    bool compared = d->n_servers == 0;
+    for (size_t i = 0; i < d->n_servers; i++) {
+        const int64_t skew_s = status_clock_skew_s(&d->servers[i]);
+        compared |= d->servers[i].json != NULL;
+        if (skew_s > CLOCK_SKEW_MAX_S || skew_s < -CLOCK_SKEW_MAX_S)
+            doctor_problem(d, advice, "this machine's clock is %s %s that of %s",
+                           status_span(&d->f->a, skew_s), skew_s > 0 ? "behind" : "ahead of",
+                           d->servers[i].machine->name);
+    }
+    cleanup_x509 X509 *cert = NULL;
+    if (d->f->stage != STAGE_NONE &&
+        x509_read_file(identity_file(&d->f->a, identity_find("client")), &cert) == 0 &&
+        x509_time_s(X509_get0_notBefore(cert)) > fleet_now_s())
+        doctor_problem(d, status_advice(PROBLEM_NOT_YET_VALID),
+                       "by this machine's clock, its certificates have not begun yet");
+    return compared;
+}
+
+static bool check_versions(struct doctor *d)
+{
+    size_t n = 0;
+
+    for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++) {
+        const struct slice version = json_get_str(r->json, "version");
+        if (r->json && !slice_eq_str(version, STEAD_VERSION) && n++ < PEERS_NAMED_MAX)
+            doctor_warning(
+                d, "Install the newer release everywhere, and type 'stead upgrade' on a server.",
+                "%s runs the release %s, and this program is " STEAD_VERSION, r->machine->name,
+                status_clean(&d->f->a, version));
+    }
+    return d->n_reports;
+}
+
+/* Nothing proves who responds, so only its time is used. */
+static void greet(struct doctor *d, const struct machine *m)
+{
+    struct report *r = &d->servers[d->n_servers++];
+    struct json *hello = NULL;
+    struct err e = {0};
+
+    *r = (struct report){m, .asked_s = fleet_now_s()};
+    r->code = api_hello(d->f, m->address, HELLO_TIMEOUT_MS, &hello, &e);
+    r->received_s = fleet_now_s();
+    r->json = hello;
+    r->failure = r->code < 0 ? text_fmt(&d->f->a, "%s", e.msg) : NULL;
+    if (hello && !slice_eq_str(json_get_str(hello, "role"), role_names[ROLE_SERVER])) {
+        doctor_problem(d, "Give the address of a server.", "%s is a worker", m->name);
+        d->n_servers--;
+    }
+}
+
+static int prepare_outside(struct doctor *d, const char *server, struct machine *room,
+                           struct err *e)
+{
+    struct fleet *f = d->f;
+    struct err why = {0};
+    const int r = server ? host_resolve(f, server, &room->address, e) : 0;
+
+    if (r < 0)
+        return r;
+    puts("This machine is in no fleet.");
+    if (host_describe(f, NULL, NULL, room->address, &why) < 0)
+        doctor_warning(d, "", "for 'stead init' or 'stead join': %s", why.msg);
+    /* It may become a server, which needs more ports than a worker. */
+    f->self.role = ROLE_SERVER;
+    room->name = room->address;
+    if (server)
+        greet(d, room);
+    return 0;
+}
+
+static void run_checks(struct doctor *d)
+{
+    static const struct {
+        const char *name;
+        doctor_check *run;
+    } checks[] = {
+        {"membership", check_membership},
+        {"services", doctor_services},
+        {"rights of files", doctor_files},
+        {"disk space", doctor_space},
+        {"disk speed", doctor_disk_speed},
+        {"clock", check_clock},
+        {"versions", check_versions},
+        {"ports of the other machines", doctor_ports},
+        {"MTU", doctor_mtu},
+        {"pods' network", doctor_pod_network},
+        {"health", check_health},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
+        const unsigned before = d->problems + d->warnings;
+        if (checks[i].run(d) && d->problems + d->warnings == before)
+            printf("ok       %s\n", checks[i].name);
+    }
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct machine named = {.role = ROLE_SERVER};
+    struct doctor d = {f};
+    int r = fleet_load(f, e);
+
+    (void)setvbuf(stdout, NULL, _IOLBF, 0);
+    if (r < 0) {
+        doctor_problem(&d,
+                       "Mend the file, or replace the machine as in docs/guides/maintenance.md.",
+                       "%s", e->msg);
+        doctor_space(&d);
+    } else if (f->stage == STAGE_NONE) {
+        r = prepare_outside(&d, o->server, &named, e);
+        if (r < 0)
+            return r;
+        run_checks(&d);
+    } else if (o->server) {
+        return err_say(e, ERR_USAGE, "this machine knows its servers: leave out --server");
+    } else if (check_address(&d)) {
+        d.reports = report_gather(f, ROLE_WORKER, &d.n_reports);
+        for (const struct report *s = d.reports; s < d.reports + d.n_reports; s++)
+            if (s->machine->role == ROLE_SERVER && !is_self(&d, s) && d.n_servers < SERVERS_MAX)
+                d.servers[d.n_servers++] = *s;
+        run_checks(&d);
+    }
+    printf("\n%u problem%s, %u warning%s.\n", d.problems, d.problems == 1 ? "" : "s", d.warnings,
+           d.warnings == 1 ? "" : "s");
+    return d.problems > 0;
+}
+
+const struct command command_doctor = {
+    "doctor",
+    .help =
+        "Checks this machine's services, files, disks and clock, and its way to the servers, and "
+        "says what to type. It changes nothing. It also works before a join, and after one that "
+        "has failed.\n\n"
+        "It exits with 1 if it finds a problem. Warnings do not count.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .run = run,
+};

@@ -1,0 +1,293 @@
+#include <sys/socket.h>
+
+#include "base/clock.h"
+#include "fleet/backup/backup_timer.h"
+#include "fleet/cmd/command.h"
+#include "fleet/found.h"
+#include "fleet/client/host.h"
+#include "fleet/cmd/invite.h"
+#include "fleet/kubernetes.h"
+#include "fleet/status/report.h"
+#include "fleet/service.h"
+#include "fleet/standalone.h"
+#include "net/ip.h"
+
+#define DEFAULT_CERT_TTL_S  (INT64_C(9) * 24 * 3600)
+#define DEFAULT_KEY_SHARES  5
+#define DEFAULT_POD_NETWORK "10.244.0.0/14"
+
+struct options {
+    char *name, *address, *pod_network, *storage, *kubernetes;
+    char **services;
+    uint64_t cert_ttl_ns, shares, threshold;
+    bool manual_unseal, dry_run;
+};
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_STR("name", struct options, name, .arg = "NAME", .help = "this machine's name in the fleet (default: its host name)"),
+    OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: its address on the default route)"),
+    OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "what runs beside etcd and vault: some of flannel, skydns, vulcand and locksmith, or none (default: all)"),
+    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "also run Kubernetes, whose programs are in this directory"),
+    OPT_STR("vault-storage", struct options, storage, .arg = "etcd|raft", .help = "where vault keeps its data (default: etcd, or raft for a vault that has data)"),
+    OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR", .help = "addresses for pods, of which each machine gets a /24 (default " DEFAULT_POD_NETWORK ")"),
+    OPT_DURATION("cert-ttl", struct options, cert_ttl_ns, .min = 45 * NS_PER_S, .max = YEAR_S * NS_PER_S, .help = "lifetime of certificates, which are renewed after a third of it (default 216h)"),
+    OPT_U64("key-shares", struct options, shares, .min = 1, .max = 32, .help = "unseal keys to make (default 5)"),
+    OPT_U64("key-threshold", struct options, threshold, .min = 1, .max = 32, .help = "how many of them unseal vault (default: more than half)"),
+    OPT_BOOL("manual-unseal", struct options, manual_unseal, .help = "never let a server be unsealed by the others; 'stead unseal' is then needed after each start of vault"),
+    OPT_DRY_RUN(struct options),
+    OPT_END,
+};
+/* clang-format on */
+
+static bool is_listed(char *const *names, const char *name)
+{
+    for (; *names; names++)
+        if (strcmp(*names, name) == 0)
+            return true;
+    return false;
+}
+
+static int choose_services(struct fleet *f, char *const *names, struct settings *s, struct err *e)
+{
+    for (char *const *name = names; name && *name; name++)
+        if ((!service_find(*name) || service_find(*name)->kubernetes) && strcmp(*name, "none") != 0)
+            return err_say(e, ERR_USAGE,
+                           "--services: '%s' is none of etcd, vault, flannel, skydns, vulcand and "
+                           "locksmith",
+                           *name);
+    s->services = json_arr(&f->a);
+    for (const struct service *service = services; service->name; service++)
+        if (service->optional && !service->kubernetes &&
+            (!names || is_listed(names, service->name)))
+            json_add(s->services, json_cstr(&f->a, service->name));
+    return 0;
+}
+
+/* Overrides the settings with the options that were given. */
+static int apply_options(struct fleet *f, const struct options *o, struct settings *s,
+                         struct err *e)
+{
+    if (o->storage && strcmp(o->storage, "etcd") != 0 && strcmp(o->storage, "raft") != 0)
+        return err_say(e, ERR_USAGE, "--vault-storage is etcd or raft");
+    if (o->storage)
+        s->storage = strcmp(o->storage, "raft") == 0 ? STORAGE_RAFT : STORAGE_ETCD;
+    s->pod_network = o->pod_network ?: s->pod_network;
+    s->cert_ttl_s = (int64_t)(o->cert_ttl_ns / NS_PER_S) ?: s->cert_ttl_s;
+    s->manual_unseal |= o->manual_unseal;
+    const int r = o->services || !s->services ? choose_services(f, o->services, s, e) : 0;
+    s->kubernetes.dir = o->kubernetes ?: s->kubernetes.dir;
+    if (r == 0 && (o->kubernetes || *s->kubernetes.dir) && !settings_have_kubernetes(s)) {
+        s->services = json_clone(&f->a, s->services);
+        json_add(s->services, json_cstr(&f->a, "kubernetes"));
+    }
+    return r;
+}
+
+static int check_pod_network(const struct fleet *f, struct err *e)
+{
+    const char *text = f->roster.settings.pod_network;
+    struct cidr network;
+
+    if (cidr_parse(slice_str(text), &network) < 0 || network.ip.family != AF_INET ||
+        network.bits < 8 || network.bits > 22)
+        return err_say(e, ERR_USAGE, "--pod-network is an IPv4 network from /8 to /22");
+    if (settings_have_service(&f->roster.settings, "flannel") &&
+        cidr_matches(slice_str(text), f->self.address))
+        return err_say(e, ERR_USAGE,
+                       "the pods' network %s holds this machine's address: choose another with "
+                       "--pod-network",
+                       text);
+    return 0;
+}
+
+/* Data that cannot be examined is not taken for none. */
+static int check_stopped(const char *name, const char *dir, struct err *e)
+{
+    if (access(dir, F_OK) < 0 && errno == ENOENT)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "stead-%s does not run, and %s may hold data: to keep that, type 'systemctl "
+                   "start stead-%s'; to begin without it, move the directory aside",
+                   name, dir, name);
+}
+
+/* flannel keeps its configuration, and the fleet's checks and kube-proxy need the same network. */
+static int take_pod_network(struct fleet *f, const struct options *o, struct err *e)
+{
+    struct settings *s = &f->roster.settings;
+    const char *network = NULL;
+    int r = settings_have_service(s, "flannel") ? standalone_pod_network(f, &network, e) : 0;
+
+    if (r < 0 || !network)
+        return r;
+    if (o->pod_network && strcmp(o->pod_network, network) != 0)
+        return err_say(e, ERR_USAGE,
+                       "flannel has the network %s already: leave --pod-network out, or delete "
+                       "etcd's key " NETWORK_KEY,
+                       network);
+    s->pod_network = network;
+    r = kubernetes_choose(f, NULL, e);
+    return r < 0 ? err_wrap(e, r, "with flannel's network %s from etcd", network) : 0;
+}
+
+static int examine_etcd(struct fleet *f, const struct options *o, struct err *e)
+{
+    const char *obstacle = NULL, *dir = NULL;
+    const int r = standalone_etcd_dir(f, &dir, e) ?: standalone_etcd(f, &obstacle, e);
+
+    if (r == STANDALONE_STOPPED)
+        return check_stopped("etcd", dir, e);
+    if (r >= 0 && obstacle)
+        return err_say(e, ERR_CONFIG, "this machine's etcd cannot be taken over, because %s",
+                       obstacle);
+    if (r == STANDALONE_USED)
+        (void)fputs(
+            "etcd keeps its keys. Its clients will need TLS and a user, which the tools of stead "
+            "get from /etc/stead/client.env.\n",
+            stderr);
+    return r == STANDALONE_USED ? take_pod_network(f, o, e) : MIN(r, 0);
+}
+
+static int examine_vault(struct fleet *f, const struct options *o, struct err *e)
+{
+    const int r = standalone_vault_dir(f, &f->vault_dir, e) ?: standalone_vault(f, e);
+
+    if (r == STANDALONE_STOPPED)
+        return check_stopped("vault", f->vault_dir, e);
+    if (r != STANDALONE_USED)
+        return MIN(r, 0);
+    if (o->storage && f->roster.settings.storage == STORAGE_ETCD)
+        return err_say(e, ERR_USAGE,
+                       "vault has data, which stays in its directory with "
+                       "--vault-storage=raft");
+    if (o->shares || o->threshold)
+        return err_say(e, ERR_USAGE,
+                       "vault has its unseal keys already: leave --key-shares and --key-threshold "
+                       "out; 'stead vault operator rekey' makes other keys");
+    f->roster.settings.storage = STORAGE_RAFT;
+    return found_take_root_token(f, e) ?: standalone_check_vault(f, e);
+}
+
+static int prepare_new(struct fleet *f, const struct options *o, struct err *e)
+{
+    f->self = (struct machine){.role = ROLE_SERVER, .key = ""};
+    f->roster.settings = (struct settings){.id = fleet_random_hex(f, 6),
+                                           .issuer = "",
+                                           .kubernetes = {"", "", ""},
+                                           .pod_network = DEFAULT_POD_NETWORK,
+                                           .cert_ttl_s = DEFAULT_CERT_TTL_S};
+    int r = apply_options(f, o, &f->roster.settings, e);
+
+    r = r ?: host_describe(f, o->name, o->address, NULL, e) ?: check_pod_network(f, e);
+    r = r ?: kubernetes_choose(f, NULL, e);
+    return r ?: service_check_all(f, e) ?: examine_etcd(f, o, e) ?: examine_vault(f, o, e);
+}
+
+/* Certificates and settings have been made from the first command's options. */
+static int prepare_again(struct fleet *f, const struct options *o, struct err *e)
+{
+    struct settings wanted = f->roster.settings;
+    const int r = apply_options(f, o, &wanted, e);
+
+    if (r < 0)
+        return r;
+    if (!json_equal(settings_json(&f->a, &wanted), settings_json(&f->a, &f->roster.settings)) ||
+        strcmp(o->name ?: f->self.name, f->self.name) != 0 ||
+        strcmp(o->address ?: f->self.address, f->self.address) != 0)
+        return err_say(e, ERR_USAGE,
+                       "'stead init' was typed with other options before, which " ROSTER_FILE
+                       " shows: leave them out");
+    return f->stage == STAGE_FOUNDING ? kubernetes_choose(f, NULL, e) ?: service_check_all(f, e)
+                                      : 0;
+}
+
+static void make_plan(struct plan *p, const struct founding *founding)
+{
+    const struct fleet *f = p->fleet;
+    const struct settings *s = &f->roster.settings;
+
+    if (f->stage == STAGE_NONE)
+        plan_add(p, found_begin, NULL, "make a certificate authority, and a key for %s at %s",
+                 f->self.name, f->self.address);
+    plan_add(p, found_certificates, NULL, "issue certificates to " PKI_DIR);
+    service_plan(p, service_find("etcd"));
+    plan_add(p, found_etcd, NULL, "give etcd its users and roles, and turn authentication on");
+    service_plan(p, service_find("client settings"));
+    service_plan(p, service_find("vault"));
+    plan_add(p, found_vault, founding, "unseal vault, and give it the certificate authority");
+    plan_detail(p, "A vault without data is initialized; for another, its unseal keys are asked.");
+    plan_detail(p, "It gets the mounts stead-pki/, stead/, auth/stead/ and, if absent, secret/.");
+    plan_add(p, found_registry, NULL, "write the fleet's keys below /stead/ in etcd");
+    if (settings_have_kubernetes(s))
+        plan_add(p, kubernetes_found, NULL, "make a certificate authority and keys for Kubernetes");
+    if (settings_have_service(s, "flannel")) {
+        plan_add(p, found_pod_network, NULL, "give flannel the network %s, unless it has one",
+                 s->pod_network);
+        plan_add(p, found_rkt_network, NULL, "write " RKT_NETWORK_FILE ", unless it exists");
+    }
+    for (const struct service *service = services; service->name; service++)
+        if (service_applies(f, service) &&
+            (service->optional || (service->unit && !service->servers_only)))
+            service_plan(p, service);
+    backup_timer_plan_start(p);
+    kubernetes_plan(p, true);
+    plan_add(p, report_until_healthy, NULL, "wait until this server is healthy");
+}
+
+/* The standalone etcd may have users, of whom only root can make the fleet's. */
+static void take_etcd_user(struct fleet *f)
+{
+    const char *user = getenv("ETCDCTL_USER"), *password = getenv("ETCDCTL_PASSWORD");
+
+    if (!user || !*user)
+        return;
+    const size_t n = password ? strlen(user) : strcspn(user, ":");
+    f->etcd_user = text_copy(&f->a, slice_of(user, n));
+    f->etcd_password = password ?: user + n + (user[n] == ':');
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    const unsigned shares = (unsigned)o->shares ?: DEFAULT_KEY_SHARES;
+    const struct founding founding = {shares, (unsigned)o->threshold ?: shares / 2 + 1};
+    struct plan plan = {f};
+    int r = fleet_load(f, e);
+
+    if (founding.threshold > founding.shares || (founding.threshold == 1 && founding.shares > 1))
+        return err_say(e, ERR_USAGE, "--key-threshold is from 2 to --key-shares, or both are 1");
+    if (r == 0 &&
+        (f->stage == STAGE_JOINING || f->stage == STAGE_LEAVING || f->stage == STAGE_RESTORING))
+        return fleet_load_member(f, ROLE_WORKER, e);
+    take_etcd_user(f);
+    r = r ?: host_check_member(f, e);
+    r = r ?: f->stage == STAGE_NONE ? prepare_new(f, o, e) : prepare_again(f, o, e);
+    if (r < 0)
+        return r;
+    if (f->stage == STAGE_MEMBER) {
+        printf("This machine is the %s %s of a fleet already, so nothing has changed.\n",
+               role_names[f->self.role], f->self.name);
+        return 0;
+    }
+    make_plan(&plan, &founding);
+    if (o->dry_run) {
+        plan_show(&plan);
+        return 0;
+    }
+    return plan_run(&plan, e) ?: found_end(f, NULL, e) ?: invite_print_first(f, e);
+}
+
+const struct command command_init = {
+    "init",
+    .help = "Makes this machine the first server of a fleet: a certificate authority, etcd with "
+            "mutual TLS and users, vault, and the other services. It prints vault's unseal keys "
+            "once, and the lines to type on the next machines.\n\n"
+            "An etcd or a vault that runs here keeps its data. For a vault with data, set "
+            "VAULT_TOKEN to a root token; its unseal keys are asked for. For an etcd with users, "
+            "set ETCDCTL_USER to root:PASSWORD.\n\n"
+            "If the command is interrupted, type it again.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .run = run,
+    .exclusive = true,
+};

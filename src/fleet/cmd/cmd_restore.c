@@ -1,0 +1,273 @@
+#include <arpa/inet.h>
+#include <poll.h>
+
+#include "base/clock.h"
+#include "fleet/client/api.h"
+#include "fleet/backup/backup_timer.h"
+#include "fleet/ca.h"
+#include "fleet/cmd/command.h"
+#include "fleet/found.h"
+#include "fleet/client/host.h"
+#include "fleet/cmd/invite.h"
+#include "fleet/kubernetes.h"
+#include "fleet/status/report.h"
+#include "fleet/backup/restore.h"
+#include "fleet/service.h"
+#include "fleet/standalone.h"
+
+#define PROBE_MS         1500 /* It allows for one lost packet. */
+#define HELLO_TIMEOUT_MS 5000
+
+struct options {
+    char *name, *address, *kubernetes;
+    bool set_data_aside, force, dry_run;
+};
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_STR("name", struct options, name, .arg = "NAME", .help = "this machine's name in the fleet (default: its host name)"),
+    OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: an old server's address if it has one, or else its address on the default route)"),
+    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: where the first server had them)"),
+    OPT_BOOL("set-data-aside", struct options, set_data_aside, .help = "go on although this machine's etcd or vault has data, which then stays unused in its directory"),
+    OPT_BOOL("force", struct options, force, .help = "go on although an etcd of an unknown fleet listens at an old server's address"),
+    OPT_DRY_RUN(struct options),
+    OPT_END,
+};
+/* clang-format on */
+
+/* Begins a connection. Returns its descriptor, or -1 if it has failed already. */
+static int begin_connection(const char *address, uint16_t port)
+{
+    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_port = htons(port)};
+    cleanup_close int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+
+    if (fd < 0 || inet_pton(AF_INET, address, &sa.sin_addr) != 1 ||
+        (connect(fd, (struct sockaddr *)&sa, sizeof sa) < 0 && errno != EINPROGRESS))
+        return -1;
+    return take_fd(&fd);
+}
+
+/* Waits for the connection until the deadline, and closes it. */
+static bool was_accepted(int connection, uint64_t deadline_ns)
+{
+    cleanup_close int fd = connection;
+    const uint64_t now_ns = MIN(clock_mono_ns(&clock_system), deadline_ns);
+    struct pollfd p = {fd, POLLOUT};
+
+    return fd >= 0 && poll(&p, 1, (int)((deadline_ns - now_ns) / NS_PER_MS)) == 1 &&
+           p.revents == POLLOUT;
+}
+
+/* Returns 1 if the agent is a server of the fleet, 0 if not, or a failure. The names of all of a
+ * fleet's CAs have its id, so it is recognized after a rotation too. */
+static int serves_fleet(struct fleet *f, const char *address, const char *id, struct err *e)
+{
+    struct json *hello = NULL;
+    const int r = api_hello(f, address, HELLO_TIMEOUT_MS, &hello, e);
+    cleanup_x509 X509 *ca = r < 0 ? NULL : x509_read_pem(json_get_str(hello, "ca"));
+
+    if (!ca)
+        return r ?: ERR_MALFORMED;
+    return slice_eq_str(json_get_str(hello, "role"), role_names[ROLE_SERVER]) &&
+           strstr(text_copy(&f->a, x509_common_name(&f->a, ca)), id);
+}
+
+/* Two fleets with one CA would share the workers, and revoke each other's leases. */
+static int check_old_servers(struct fleet *f, const struct options *o, const struct roster *old,
+                             struct err *e)
+{
+    const uint64_t deadline_ns = clock_mono_ns(&clock_system) + PROBE_MS * NS_PER_MS;
+    struct probe {
+        const struct machine *server;
+        int agent_fd, etcd_fd;
+    } probes[SERVERS_MAX];
+    size_t n = 0;
+    int r = 0;
+
+    roster_each_server (m, old)
+        if (n < SERVERS_MAX && host_check_address(m->address, &(struct err){0}) < 0)
+            probes[n++] = (struct probe){m, begin_connection(m->address, PORT_AGENT),
+                                         begin_connection(m->address, PORT_ETCD_PEER)};
+    for (const struct probe *p = probes; p < probes + n; p++) {
+        const struct machine *m = p->server;
+        const bool agent = was_accepted(p->agent_fd, deadline_ns);
+        const bool etcd = was_accepted(p->etcd_fd, deadline_ns);
+        const int serves =
+            agent && r == 0 ? serves_fleet(f, m->address, old->settings.id, e) : ERR_UNAVAILABLE;
+        if (serves > 0)
+            r = err_say(e, ERR_CONFIG,
+                        "a server of this fleet still responds at %s, and a restore would make two "
+                        "fleets: join that one, or first turn it off or type 'stead leave --local' "
+                        "on it",
+                        m->address);
+        else if (r == 0 && serves < 0 && etcd && !o->force)
+            r = err_say(e, ERR_CONFIG,
+                        "an etcd still listens at %s, the address of the server %s: turn that "
+                        "machine off or, if it is not of this fleet, give --force",
+                        m->address, m->name);
+    }
+    return r;
+}
+
+/* The name of the data directories records which backup is being restored. */
+static const char *directory_prefix(struct fleet *f, const struct manifest *m)
+{
+    return text_fmt(&f->a, "/restored-%.8s-", m->digest);
+}
+
+static int prepare_new(struct fleet *f, const struct options *o, const struct manifest *m,
+                       struct err *e)
+{
+    const char *name = text_fmt(&f->a, "%s%s", directory_prefix(f, m), fleet_random_hex(f, 4));
+    const char *address = o->address, *unused;
+
+    roster_each_server (server, &m->roster)
+        if (!address && host_check_address(server->address, e) == 0)
+            address = server->address;
+    f->self = (struct machine){.role = ROLE_SERVER, .key = ""};
+    f->roster.settings = m->roster.settings;
+    f->etcd_dir = text_fmt(&f->a, "/var/lib/stead-etcd%s", name);
+    f->vault_dir = text_fmt(&f->a, "/var/lib/stead-vault%s", name);
+    int r =
+        host_describe(f, o->name, address, NULL, e) ?: roster_check_new(&f->roster, &f->self, e);
+    if (r == 0 && !o->set_data_aside)
+        r = standalone_check_unused(
+            f,
+            "After a restore it has the backup's data instead: choose a blank machine, or give "
+            "--set-data-aside, which deletes nothing",
+            e);
+    return r ?: standalone_vault_dir(f, &unused, e);
+}
+
+static int prepare_again(struct fleet *f, const struct options *o, const struct manifest *m,
+                         struct err *e)
+{
+    if (f->stage == STAGE_MEMBER)
+        return err_say(e, ERR_CONFIG,
+                       "this machine is the %s %s of a fleet, and a restore needs one that is in "
+                       "none: choose a blank machine, or type 'stead leave --local' first",
+                       role_names[f->self.role], f->self.name);
+    if (f->stage != STAGE_RESTORING)
+        return fleet_load_member(f, ROLE_WORKER, e);
+    if (strstr(f->etcd_dir, directory_prefix(f, m)) &&
+        strcmp(o->name ?: f->self.name, f->self.name) == 0 &&
+        strcmp(o->address ?: f->self.address, f->self.address) == 0)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "'stead restore' was typed with another backup, name or address before: type "
+                   "that again, or undo it with 'stead leave'");
+}
+
+static void plan_first_phase(struct plan *p, const struct restoring *from)
+{
+    const struct fleet *f = p->fleet;
+
+    plan_add(p, restore_stop, from, "stop stead-vault and stead-etcd");
+    plan_add(p, restore_data, from, "unpack the backup to %s", f->etcd_dir);
+    if (f->roster.settings.storage == STORAGE_RAFT)
+        plan_detail(p, "vault's data goes to %s.", f->vault_dir);
+    plan_add(p, restore_temporary_certificates, from, "issue temporary certificates to " PKI_DIR);
+    service_plan(p, service_find("etcd"));
+    plan_add(p, restore_etcd_users, from, "give this machine its users in etcd");
+    service_plan(p, service_find("vault"));
+    plan_add(p, restore_unseal, from, "unseal vault with the keys of the backup");
+    plan_add(p, restore_vault_login, from, "let this machine log in to vault");
+    plan_detail(p, "The unseal keys make a root token for that, which is then revoked.");
+    plan_add(p, restore_certificates, from,
+             "get certificates from the fleet's own authority, and remove the temporary one");
+}
+
+static int restart(struct fleet *f, const void *ctx, struct err *e)
+{
+    return restore_stop(f, ctx, e)
+               ?: service_set_up(f, service_find("etcd"), e)
+               ?: service_set_up(f, service_find("vault"), e);
+}
+
+static void make_plan(struct plan *p, const struct restoring *from)
+{
+    struct fleet *f = p->fleet;
+    const char *old = "";
+
+    if (f->stage == STAGE_NONE)
+        plan_add(p, restore_begin, from,
+                 "make a temporary certificate authority, and a key for %s at %s", f->self.name,
+                 f->self.address);
+    if (f->stage == STAGE_NONE || access(CA_KEY_FILE, F_OK) == 0 || errno != ENOENT)
+        plan_first_phase(p, from);
+    plan_add(p, restart, from, "restart etcd and vault with the fleet's certificates");
+    plan_add(p, restore_unseal, from, "unseal vault again");
+    roster_each_server (m, &from->manifest.roster)
+        old = text_join(&f->a, old, ", ", m->name);
+    plan_add(p, restore_registry, from, "remove the old servers (%s) and all join tokens", old);
+    if (settings_have_service(&f->roster.settings, "flannel"))
+        plan_add(p, found_rkt_network, NULL, "write " RKT_NETWORK_FILE ", unless it exists");
+    for (const struct service *s = services; s->name; s++)
+        if (service_applies(f, s) && s != service_find("etcd") && s != service_find("vault"))
+            service_plan(p, s);
+    backup_timer_plan_start(p);
+    kubernetes_plan(p, true);
+    if (settings_have_kubernetes(&f->roster.settings))
+        plan_add(p, kubernetes_remove_old_nodes, &from->manifest.roster,
+                 "delete the Nodes of the machines that were removed");
+    plan_add(p, report_until_healthy, NULL, "wait until this server is healthy");
+}
+
+static int print_result(struct fleet *f, const struct manifest *m, struct err *e)
+{
+    const char *addresses = "";
+    const int r = invite_print_first(f, e);
+
+    roster_each_server (server, &m->roster)
+        addresses = text_join(&f->a, addresses, ", ", server->address);
+    if (r == 0 && f->roster.n > 1)
+        printf(
+            "\nThe old workers come back by themselves once a server has an old server's address "
+            "(%s).\nOtherwise, type 'stead leave --local' on each and 'stead remove NAME' here, "
+            "and let it join again.\n",
+            addresses);
+    return r;
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct restoring from = {args[0], .shares = json_arr(&f->a)};
+    const struct manifest *m = &from.manifest;
+    struct plan plan = {f};
+    int r = fleet_load(f, e) ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
+
+    if (r < 0)
+        return r;
+    if (fleet_now_s() < m->time_s - CERT_BACKDATE_S)
+        return err_say(e, ERR_CONFIG,
+                       "this machine's clock is behind the time of the backup: set it, as with "
+                       "'timedatectl set-ntp true'");
+    f->etcd_limits = m->etcd_limits;
+    r = f->stage == STAGE_NONE ? prepare_new(f, o, m, e) : prepare_again(f, o, m, e);
+    r = r ?: kubernetes_choose(f, o->kubernetes, e);
+    r = r ?: service_check_all(f, e) ?: check_old_servers(f, o, &m->roster, e);
+    if (r < 0)
+        return r;
+    make_plan(&plan, &from);
+    if (o->dry_run) {
+        plan_show(&plan);
+        return 0;
+    }
+    return plan_run(&plan, e) ?: fleet_set_stage(f, STAGE_MEMBER, e) ?: print_result(f, m, e);
+}
+
+const struct command command_restore = {
+    "restore",
+    "FILE",
+    "Makes this machine the first server of the fleet that 'stead backup' has saved in FILE, with "
+    "its data, users and certificate authority. The old servers have to be gone. It asks for the "
+    "unseal keys, or reads them from standard input, and prints the lines to type on the next "
+    "machines.\n\n"
+    "No data on this machine is changed or deleted. If the command is interrupted, type it again, "
+    "or undo it with 'stead leave'.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .n_arguments = 1,
+    .run = run,
+    .exclusive = true,
+};

@@ -1,0 +1,127 @@
+#include <poll.h>
+
+#include "base/clock.h"
+#include "fleet/cmd/command.h"
+#include "fleet/status/status_look.h"
+#include "fleet/cmd/web.h"
+
+#define EXIT_UNKNOWN 3 /* as for the plugins of Nagios */
+#define PORT_WEB     "2394"
+#define CLEAR_SCREEN "\033[H\033[2J"
+
+struct options {
+    bool all, json, prometheus;
+    uint64_t watch_ns;
+    char *web;
+};
+
+static const struct opt table[] = {
+    OPT_BOOL("all", struct options, all, .help = "list every worker and every problem"),
+    OPT_BOOL("json", struct options, json, .help = "print everything as one line of JSON"),
+    OPT_DURATION("watch", struct options, watch_ns, .bare = "2s", .min = NS_PER_S / 10,
+                 .max = NS_PER_S * 24 * 3600,
+                 .help = "repeat until interrupted, with this pause or one of 2s"),
+    OPT_BOOL("prometheus", struct options, prometheus,
+             .help = "print instead what there is to scrape, as a file for file_sd_configs"),
+    OPT_STR("web", struct options, web, .bare = PORT_WEB, .arg = "PORT",
+            .help = "serve a page for a browser on 127.0.0.1, at this port or " PORT_WEB),
+    OPT_END,
+};
+
+/* Each look is a task of its own, so that a long watch takes no memory. Returns the exit status. */
+static int look(const struct options *o)
+{
+    const char *clear = o->watch_ns && !o->json ? isatty(STDOUT_FILENO) ? CLEAR_SCREEN : "\n" : "";
+    cleanup_fleet struct fleet f;
+    struct json *status;
+    struct err e = {0};
+
+    fleet_init(&f);
+    if (fleet_load_member(&f, ROLE_WORKER, &e) < 0) {
+        fprintf(stderr, "stead status: %s\n", e.msg);
+        return EXIT_UNKNOWN;
+    }
+    const enum health health = status_look(&f, &status);
+    printf("%s", clear);
+    if (o->json)
+        puts(text_copy(&f.a, json_text(&f.a, status)));
+    else
+        status_print(&f.a, status, o->all, stdout);
+    return (int)health;
+}
+
+static int print_targets(struct fleet *f, struct err *e)
+{
+    static const struct {
+        const char *job, *path;
+        unsigned port;
+        bool servers_only;
+    } pages[] = {{"fleet", "/metrics", PORT_AGENT},
+                 {"etcd", "/metrics", PORT_ETCD, true},
+                 {"vault", "/metrics/vault", PORT_AGENT, true}};
+    struct arena *a = &f->a;
+    const char *separator = "[";
+    const int r = fleet_load_member(f, ROLE_SERVER, e);
+
+    if (r < 0)
+        return r;
+    roster_each (m, &f->roster) {
+        for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
+            if (pages[i].servers_only && m->role != ROLE_SERVER)
+                continue;
+            struct json *group = json_obj(a), *targets = json_arr(a);
+            json_add(targets, json_fmt(a, "%s:%u", m->address, pages[i].port));
+            json_set_cstr(group, "targets", targets);
+            json_set_cstr(group, "labels",
+                          text_object(a, "job", pages[i].job, "machine", m->name, "role",
+                                      role_names[m->role], "__metrics_path__", pages[i].path,
+                                      NULL));
+            printf("%s\n%s", separator, text_copy(a, json_text(a, group)));
+            separator = ",";
+        }
+    }
+    puts("\n]");
+    return 0;
+}
+
+static int serve(struct fleet *f, const char *port, struct err *e)
+{
+    const unsigned long number = strtoul(port, NULL, 10);
+
+    if (!*port || port[strspn(port, "0123456789")] || number > UINT16_MAX)
+        return err_say(e, ERR_USAGE,
+                       "--web takes only a port, because it serves this machine alone");
+    return web_serve(f, (uint16_t)number, e);
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+
+    if (o->prometheus + !!o->web + (o->all || o->json || o->watch_ns) > 1)
+        return err_say(e, ERR_USAGE, "--%s goes with no other option",
+                       o->prometheus ? "prometheus" : "web");
+    if (o->web)
+        return serve(f, o->web, e);
+    if (o->prometheus)
+        return print_targets(f, e);
+    for (;;) {
+        const int status = look(o);
+        if (!o->watch_ns || status == EXIT_UNKNOWN || fflush(stdout) != 0 || ferror(stdout))
+            return status;
+        poll(NULL, 0, (int)(o->watch_ns / NS_PER_MS));
+    }
+}
+
+const struct command command_status = {
+    "status",
+    .help =
+        "Shows the machines of the fleet, what is wrong, and what to type. It asks each "
+        "machine's agent, so it needs neither a quorum nor vault. A worker sees the servers "
+        "and itself.\n\n"
+        "It exits with 0 if the fleet is healthy, 1 if it is degraded, 2 if etcd or vault is "
+        "down, and 3 if it cannot tell: this machine is in no fleet, or the command has failed.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .run = run,
+    .failure_status = EXIT_UNKNOWN,
+};

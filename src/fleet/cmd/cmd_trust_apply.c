@@ -1,0 +1,172 @@
+#include "fleet/ca.h"
+#include "fleet/cmd/command.h"
+#include "fleet/client/etcd.h"
+#include "fleet/identity.h"
+#include "fleet/trust/policy_file.h"
+#include "fleet/registry.h"
+#include "fleet/status/report.h"
+#include "fleet/trust/trust.h"
+
+#define WAIT_S 30 /* An election of etcd or vault passes within this time. */
+
+struct options {
+    char *key;
+    bool replace_key, force, dry_run;
+};
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_STR("key", struct options, key, .arg = "FILE", .help = "the company's public key in PEM, which the fleet keeps with its first policy"),
+    OPT_BOOL("replace-key", struct options, replace_key, .help = "accept a --key that is not the one that the fleet has"),
+    OPT_BOOL("force", struct options, force, .help = "apply it although machines do not fit it or do not respond"),
+    OPT_DRY_RUN(struct options),
+    OPT_END,
+};
+/* clang-format on */
+
+struct change {
+    const struct options *options;
+    struct tpm_policy policy;
+    struct settings_trust trust;
+    const char *text;
+};
+
+static int read_change(struct fleet *f, const char *path, struct change *c, struct err *e)
+{
+    const struct settings_trust *old = &f->roster.settings.trust;
+    const struct options *o = c->options;
+    cleanup_pkey EVP_PKEY *key = NULL;
+    struct slice text = {0};
+
+    if (!o->key && (!old->serial || o->replace_key))
+        return err_say(e, ERR_USAGE, "expected --key with the company's public key");
+    int r = o->key ? policy_file_read_key(f, o->key, &key, e)
+                   : tpm_policy_read_key(slice_str(old->key), &key, e);
+    r = r ?: policy_file_read(f, path, key, &c->policy, e) ?: tpm_policy_write(&f->a, &c->policy, &text, e);
+    if (r < 0)
+        return r;
+    c->text = (const char *)text.p;
+    policy_file_review(f, &c->policy);
+    c->trust =
+        (struct settings_trust){c->policy.serial, c->policy.required, text_sha256(&f->a, c->text),
+                                text_copy(&f->a, pkey_pem(&f->a, key, PKEY_SPKI))};
+    return 0;
+}
+
+/* The present policy may be applied again, so that the command can be repeated. */
+static int check_succession(const struct fleet *f, const struct change *c, struct err *e)
+{
+    const struct settings_trust *old = &f->roster.settings.trust;
+
+    if (old->serial && strcmp(old->key, c->trust.key) != 0 && !c->options->replace_key)
+        return err_say(e, ERR_CONFIG,
+                       "the fleet has another key: to change it, give --replace-key");
+    if (c->trust.serial > old->serial || (old->serial && strcmp(old->digest, c->trust.digest) == 0))
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "the serial %" PRId64 " is not above the fleet's, %" PRId64
+                   ": make your changes in a copy of " TPM_POLICY_FILE ", and sign that",
+                   c->trust.serial, old->serial);
+}
+
+/* A server that the old policy has refused for long can no longer reach etcd. The new policy then
+ * decides about its certificates. If one is not valid yet, this server's clock may be the wrong
+ * one, so etcd is asked. */
+static int regain_access(struct fleet *f, void *change, struct err *e)
+{
+    const struct change *c = change;
+    struct machine self = *(roster_find_key(&f->roster, f->self.key) ?: &f->self);
+    const struct validity v = cert_client_validity(f);
+    struct claim claim;
+    const struct applicant who = {c->policy.required ? &claim : NULL, true, fleet_now_s()};
+
+    if (v.not_after_s > who.now_s &&
+        (v.not_before_s <= who.now_s || registry_refresh(f, NULL, e) == 0))
+        return 0;
+    etcd_disconnect(f);
+    if (c->options->dry_run)
+        return err_say(
+            e, ERR_CONFIG,
+            "this server has no current certificate for etcd, and gets one only without --dry-run");
+    int r = who.claim ? trust_verify_self(f, slice_str(c->text), &claim, e) : 0;
+    r = r ?: attestation_decide(&c->policy, &f->roster, &who, &self, e);
+    r = r ?: cert_renew(f, ca_sign_for_recovery, e);
+    return r < 0 ? err_wrap(e, r, "this server has no current certificate for etcd") : 0;
+}
+
+static int refresh(struct fleet *f, void *change, struct err *e)
+{
+    return registry_refresh(f, NULL, e) ?: check_succession(f, change, e);
+}
+
+/* Prints the machines that the policy would refuse, by what they claim, and returns how many. The
+ * others get their TPMs in f->roster, which shows two that have the same one. */
+static size_t foresee_refusals(struct fleet *f, const struct tpm_policy *p)
+{
+    size_t n = 0, refused = 0;
+    const struct report *reports =
+        report_gather_path(f, ROLE_WORKER, "/v1/claim", CHALLENGE_TTL_S * 1000, &n);
+
+    assert(n == f->roster.n);
+    for (size_t i = 0; i < n; i++) {
+        struct machine *m = &f->roster.machines[i];
+        struct claim claim;
+        const struct applicant who = {&claim, true, fleet_now_s()};
+        struct err why = {0};
+        if (m->removing ||
+            (reports[i].json && claim_read(&f->a, reports[i].json, &claim, &why) == 0 &&
+             attestation_decide(p, &f->roster, &who, m, &why) == 0))
+            continue;
+        printf("The %s %s %s: %s\n", role_names[m->role], m->name,
+               reports[i].json ? "does not fit" : "cannot be checked",
+               reports[i].failure ?: why.msg);
+        refused++;
+    }
+    return refused;
+}
+
+static int store(struct fleet *f, void *change, struct err *e)
+{
+    const struct change *c = change;
+    const int r = refresh(f, change, e);
+    struct settings settings = f->roster.settings;
+
+    settings.trust = c->trust;
+    settings.trust.machines = (int64_t)f->roster.n;
+    return r ?: registry_put_policy(f, &settings, c->text, e) ?: registry_refresh(f, NULL, e) ?: trust_mirror(f, e);
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct change c = {o};
+    int r = fleet_load_member(f, ROLE_SERVER, e) ?: read_change(f, args[0], &c, e);
+
+    r = r ?: check_succession(f, &c, e) ?: fleet_retry(f, WAIT_S, regain_access, &c, e);
+    r = r ?: fleet_retry(f, WAIT_S, refresh, &c, e);
+    if (r < 0)
+        return r;
+    policy_file_summarize(&c.policy);
+    const size_t refused = c.policy.required ? foresee_refusals(f, &c.policy) : 0;
+    if (refused && !o->force)
+        return err_say(e, ERR_CONFIG,
+                       "the policy was not applied, because %zu of %zu machines might get no more "
+                       "certificates: mend that, or give --force",
+                       refused, f->roster.n);
+    r = o->dry_run ? 0 : fleet_retry(f, WAIT_S, store, &c, e);
+    if (r == 0)
+        puts(o->dry_run ? "The fleet would take this policy." : "The fleet has this policy now.");
+    return r;
+}
+
+const struct command command_trust_apply = {
+    "trust apply",
+    "POLICY",
+    "Makes the signed file POLICY the fleet's policy. Its serial must be higher than that of the "
+    "present one. If it requires attestation, every machine is asked first, and the command "
+    "refuses if one would be locked out. Type this on a server.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .n_arguments = 1,
+    .run = run,
+    .exclusive = true,
+};

@@ -1,0 +1,166 @@
+#include "base/utf8.h"
+#include "crypto/x509/read.h"
+#include "fleet/update/admission.h"
+#include "fleet/cmd/command.h"
+#include "fleet/trust/policy_file.h"
+#include "fleet/client/unit.h"
+
+struct options {
+    char *release, *pcrs, *role, *ek_ca, *tpm, *event_log;
+};
+
+/* The firmware's code, the programs that it starts, the keys of Secure Boot, and the kernel, initrd
+ * and command line as GRUB and systemd-stub measure them. Those that a kind of boot does not use
+ * have to stay zero. */
+#define DEFAULT_PCRS "0,2,4,7,8,9,11,12"
+#define PHASES_PCR   11 /* systemd-pcrphase(8) */
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_STR("release", struct options, release, .arg = "NAME", .help = "the name of what this machine has booted (default: one made from the PCRs)"),
+    OPT_STR("pcrs", struct options, pcrs, .arg = "LIST", .help = "the PCRs that count (default: those of a release that the machine fits, or " DEFAULT_PCRS " and those of the last release)"),
+    OPT_STR("role", struct options, role, .arg = "ROLE", .help = "server, or worker, which is the default for a TPM that is not listed yet"),
+    OPT_STR("ek-ca", struct options, ek_ca, .arg = "FILE", .help = "also accept workers that have a token and a TPM certified by one of these CAs, in PEM"),
+    OPT_TPM(struct options),
+    OPT_EVENT_LOG(struct options),
+    OPT_END,
+};
+/* clang-format on */
+
+/* Returns a copy of the array with one more item, and counts that. */
+static void *append(struct fleet *f, const void *items, size_t *n, const void *item, size_t size)
+{
+    uint8_t *longer = arena_alloc(&f->a, (*n + 1) * size);
+
+    assert(longer);
+    if (*n)
+        memcpy(longer, items, *n * size);
+    memcpy(longer + (*n)++ * size, item, size);
+    return longer;
+}
+
+static int add_cas(struct fleet *f, struct tpm_policy *p, const char *path, struct err *e)
+{
+    const char *pem;
+    const int r = fleet_read_file(f, path, &pem, e);
+    cleanup_x509_chain STACK_OF(X509) *cas = x509_read_chain_pem(utf8_skip_mark(slice_str(pem)));
+
+    if (r < 0 && r != ERR_MALFORMED)
+        return r;
+    if (r < 0 || sk_X509_num(cas) <= 0)
+        return err_say(e, ERR_MALFORMED,
+                       "%s has no certificates in PEM; 'openssl x509 -in FILE' converts DER", path);
+    for (int i = 0; i < sk_X509_num(cas); i++) {
+        const struct slice der = x509_der(&f->a, sk_X509_value(cas, i));
+        bool known = false;
+        for (size_t k = 0; k < p->n_ek_cas; k++)
+            known |= slice_eq(p->ek_cas[k], der);
+        if (!known)
+            p->ek_cas = append(f, p->ek_cas, &p->n_ek_cas, &der, sizeof der);
+    }
+    return 0;
+}
+
+static struct tpm_policy_machine *add_machine(struct fleet *f, struct tpm_policy *p,
+                                              const struct claim *claim)
+{
+    char host[MAXHOSTNAMELEN + 1] = "";
+
+    if (!tpm_policy_find_machine(p, claim->ek_hash)) {
+        struct tpm_policy_machine m = {
+            .comment = gethostname(host, sizeof host - 1) < 0 ? "" : text_fmt(&f->a, "%s", host)};
+        memcpy(m.ek, claim->ek_hash, sizeof m.ek);
+        p->machines = append(f, p->machines, &p->n_machines, &m, sizeof m);
+    }
+    return tpm_policy_find_machine(p, claim->ek_hash);
+}
+
+/* A register that the user has once added to the default ones goes on counting. */
+static int choose_pcrs(const struct tpm_policy *p, const char *list, uint32_t *ret_mask,
+                       struct err *e)
+{
+    if (tpm_pcr_mask_parse(slice_str(list ?: DEFAULT_PCRS), ret_mask, e) < 0 ||
+        *ret_mask & ~TPM_POLICY_PCRS)
+        return err_say(e, ERR_USAGE,
+                       "--pcrs is a list such as 7,11 of the PCRs " TPM_POLICY_PCRS_TEXT);
+    if (!list && p->n_releases)
+        *ret_mask |= p->releases[p->n_releases - 1].pcrs.mask;
+    return 0;
+}
+
+/* systemd extends its register only if the kernel image has done so before. */
+static int check_final(const struct tpm_pcrs *pcrs, const struct err *booting, struct err *e)
+{
+    if (!booting->code || !(tpm_pcrs_measured(pcrs) >> PHASES_PCR & 1))
+        return 0;
+    return err_say(e, booting->code, "PCR %d has its value only at the end of the boot: %s",
+                   PHASES_PCR, booting->msg);
+}
+
+/* Adds the release unless the machine fits one, and gives it a name if it has none. */
+static int add_release(struct fleet *f, struct tpm_policy *p, const struct tpm_pcrs *boot,
+                       bool exact, struct tpm_release *release, struct err *e)
+{
+    const int r = admission_learn(p, boot, exact, release, fleet_now_s(), e);
+    uint8_t digest[SHA256_BYTES];
+
+    if (r <= 0)
+        return r;
+    if (release->not_after_s)
+        fprintf(stderr, "The new entry gets the not_after of the release that it admits.\n");
+    if (!exact && p->n_releases && p->releases[p->n_releases - 1].pcrs.mask != release->pcrs.mask)
+        fprintf(stderr,
+                "Unlike the last entry, the new one has all of the PCRs " DEFAULT_PCRS ".\n");
+    tpm_pcrs_policy_digest(&release->pcrs, digest);
+    release->name = release->name ?: text_hex(&f->a, slice_of(digest, 4));
+    p->releases = append(f, p->releases, &p->n_releases, release, sizeof *release);
+    return 0;
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct tpm_policy policy = {.required = true};
+    struct tpm_eventlog log;
+    struct claim claim;
+    struct err booting = {0};
+    enum role role = ROLE_WORKER;
+
+    if (o->role && role_parse(o->role, &role, e) < 0)
+        return ERR_USAGE;
+    /* It is asked first, because the boot may end while the PCRs are read. */
+    (void)unit_check_booted(f, &booting);
+    int r = policy_file_read(f, args[0], NULL, &policy, e);
+    if (r == 0 || r == -ENOENT)
+        r = prover_claim(f, o->tpm, &claim, e)
+                ?: policy_file_read_log(f, o->tpm, o->event_log, &log, e);
+    if (r != 0)
+        return r;
+    struct tpm_release release = {o->release, .pcrs = claim.pcrs};
+    struct tpm_policy_machine *machine = add_machine(f, &policy, &claim);
+    if (o->role)
+        machine->server = role == ROLE_SERVER;
+    r = choose_pcrs(&policy, o->pcrs, &release.pcrs.mask, e)
+            ?: tpm_release_set_events(&f->a, &release, &log, e);
+    r = r ?: add_release(f, &policy, &claim.pcrs, o->pcrs != NULL, &release, e);
+    r = r ?: check_final(&release.pcrs, &booting, e);
+    if (r == 0 && o->ek_ca)
+        r = add_cas(f, &policy, o->ek_ca, e);
+    r = r ?: policy_file_write(f, args[0], &policy, NULL, e);
+    if (r == 0)
+        printf("%s lists the TPM %.12s for a %s, and the release '%s'.\n", args[0], claim.ek_text,
+               role_names[machine->server ? ROLE_SERVER : ROLE_WORKER], release.name);
+    return r;
+}
+
+const struct command command_trust_learn = {
+    "trust learn",
+    "POLICY",
+    "Adds this machine's TPM, and what it has booted, to the file POLICY, which is made if it does "
+    "not exist. Type it on a machine that you know to be good, and then 'stead trust sign' where "
+    "the company's key is. It needs no fleet.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .n_arguments = 1,
+    .run = run,
+    .anywhere = true,
+};

@@ -1,0 +1,19 @@
+#include "fleet/core/merge.h"
+
+/* Whatever the operator's file holds, undoing a merge gives it back. */
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct slice text = slice_of(data, size);
+
+    if (size < 4 || data[size - 1] != '\n' || memmem(data, size, "fleet", 5))
+        return 0;
+    for (enum merge_format format = MERGE_ENV; format <= MERGE_HCL; format++) {
+        cleanup_buf struct buf merged = {.max = SIZE_MAX}, undone = {.max = SIZE_MAX};
+        if (merge_apply(format, text, SLICE_LIT("a = 1\n"), NULL, &merged, NULL) < 0)
+            continue;
+        assert(merge_undo(buf_slice(&merged), &undone, NULL) == 0);
+        assert(slice_eq(buf_slice(&undone), text));
+    }
+    return 0;
+}

@@ -1,0 +1,321 @@
+#include "fleet/core/roster.h"
+
+#include <sys/socket.h>
+
+#include "net/ip.h"
+
+#define FORMAT_VERSION 1
+
+const char *const role_names[] = {"worker", "server", NULL};
+const char *const storage_names[] = {"etcd", "raft", NULL};
+
+static int index_of(const char *const *names, const char *name)
+{
+    for (int i = 0; names[i]; i++)
+        if (strcmp(names[i], name) == 0)
+            return i;
+    return -1;
+}
+
+static bool consists_of(const char *s, const char *characters)
+{
+    return s[strspn(s, characters)] == 0;
+}
+
+int machine_check_name(const char *name, struct err *e)
+{
+    const size_t n = strlen(name);
+
+    if (n == 0 || n > MACHINE_NAME_MAX || name[0] == '-' || name[n - 1] == '-' ||
+        !consists_of(name, "abcdefghijklmnopqrstuvwxyz0123456789-"))
+        return err_say(e, ERR_USAGE,
+                       "a machine's name has 1 to %d lower-case letters, digits and inner hyphens",
+                       MACHINE_NAME_MAX);
+    return 0;
+}
+
+int machine_check_address(const char *address, struct err *e)
+{
+    struct ip ip;
+
+    if (ip_parse(slice_str(address), &ip) < 0 || ip.family != AF_INET)
+        return err_say(e, ERR_USAGE, "a machine's address is an IPv4 address, such as 10.0.0.1");
+    if (ip_is_loopback(&ip) || ip.b[0] == 0 || ip.b[0] >= 224)
+        return err_say(e, ERR_USAGE, "other machines cannot reach this one at %s", address);
+    return 0;
+}
+
+int settings_check_dir(const char *dir, struct err *e)
+{
+    if (*dir != '/' ||
+        !consists_of(dir, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-"))
+        return err_say(e, ERR_USAGE,
+                       "--kubernetes takes an absolute path of letters, digits and / . _ + -");
+    return 0;
+}
+
+int role_parse(const char *name, enum role *ret, struct err *e)
+{
+    const int i = index_of(role_names, name);
+
+    if (i < 0)
+        return err_say(e, ERR_USAGE, "a machine's role is server or worker");
+    *ret = (enum role)i;
+    return 0;
+}
+
+static bool is_fingerprint(const char *s)
+{
+    return strlen(s) == 64 && consists_of(s, "0123456789abcdef");
+}
+
+int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct err *e)
+{
+    const struct json *tpm = json_get(obj, "tpm");
+
+    *ret = (struct machine){.name = text_member(a, obj, "name"),
+                            .address = text_member(a, obj, "address"),
+                            .key = text_member(a, obj, "key"),
+                            .removing = json_get_bool(obj, "removing", false),
+                            .sealed = json_get_bool(obj, "sealed", false),
+                            .voter = json_get_bool(obj, "voter", false),
+                            .known = obj};
+    if (machine_check_name(ret->name, e) < 0 || machine_check_address(ret->address, e) < 0 ||
+        role_parse(text_member(a, obj, "role"), &ret->role, e) < 0)
+        return ERR_MALFORMED;
+    if (tpm)
+        ret->tpm =
+            (struct machine_tpm){text_member(a, tpm, "ek"), text_member(a, tpm, "release"),
+                                 json_get_i64(tpm, "since_s", 0), json_get_i64(tpm, "last_s", 0)};
+    if (!is_fingerprint(ret->key) || (tpm && !is_fingerprint(ret->tpm.ek)))
+        return err_say(e, ERR_MALFORMED, "the key of machine %s is no fingerprint", ret->name);
+    return 0;
+}
+
+int settings_read(struct arena *a, struct json *obj, struct settings *ret, struct err *e)
+{
+    const int storage = index_of(storage_names, text_member(a, obj, "vault_storage"));
+    const int64_t version = json_get_i64(obj, "version", 0);
+    const struct json *kubernetes = json_get(obj, "kubernetes"), *trust = json_get(obj, "trust");
+
+    *ret = (struct settings){.id = text_member(a, obj, "id"),
+                             .ca = text_member(a, obj, "ca"),
+                             .issuer = text_member(a, obj, "issuer"),
+                             .pod_network = text_member(a, obj, "pod_network"),
+                             .services = json_get(obj, "services"),
+                             .storage = storage == STORAGE_RAFT ? STORAGE_RAFT : STORAGE_ETCD,
+                             .cert_ttl_s = json_get_i64(obj, "cert_ttl_s", 0),
+                             .manual_unseal = json_get_bool(obj, "manual_unseal", false),
+                             .kubernetes = {text_member(a, kubernetes, "dir"),
+                                            text_member(a, kubernetes, "ca"),
+                                            text_member(a, kubernetes, "issuer")},
+                             .known = obj};
+    if (trust)
+        ret->trust = (struct settings_trust){
+            json_get_i64(trust, "serial", 0), json_get_bool(trust, "required", true),
+            text_member(a, trust, "digest"), text_member(a, trust, "key"),
+            json_get_i64(trust, "machines", 0)};
+    if (version > FORMAT_VERSION)
+        return err_say(e, ERR_MALFORMED, "the fleet's settings need a newer release of stead");
+    if (version != FORMAT_VERSION || storage < 0 || !*ret->id || !*ret->ca ||
+        !consists_of(ret->id, "0123456789abcdef") ||
+        !consists_of(ret->issuer, "0123456789abcdef-") || ret->cert_ttl_s <= 0 ||
+        ret->cert_ttl_s > YEAR_S || !cidr_valid(slice_str(ret->pod_network)) || !ret->services ||
+        ret->services->kind != JSON_ARR || (trust && ret->trust.serial <= 0) ||
+        !consists_of(ret->kubernetes.issuer, "0123456789abcdef-") ||
+        (settings_have_kubernetes(ret) && settings_check_dir(ret->kubernetes.dir, e) < 0))
+        return err_say(e, ERR_MALFORMED, "the fleet's settings are incomplete or damaged");
+    return 0;
+}
+
+int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct err *e)
+{
+    const struct json *machines = json_get(obj, "machines");
+    struct roster r = {0};
+
+    if (settings_read(a, json_get(obj, "settings"), &r.settings, e) < 0)
+        return ERR_MALFORMED;
+    if (!machines || machines->kind != JSON_ARR || machines->n > 2 * (size_t)MACHINES_MAX)
+        return err_say(e, ERR_MALFORMED, "the list of machines is missing or too long");
+    r.machines = arena_alloc(a, machines->n * sizeof *r.machines);
+    assert(r.machines);
+    json_each (m, machines)
+        if (machine_read(a, m, &r.machines[r.n++], e) < 0)
+            return ERR_MALFORMED;
+    if (roster_count_servers(&r) == 0)
+        return err_say(e, ERR_MALFORMED, "the list of machines has no server");
+    *ret = r;
+    return 0;
+}
+
+/* Returns the object that obj has under that name, which is added if need be. */
+static struct json *part_of(struct arena *a, struct json *obj, const char *name)
+{
+    const struct json *known = json_get(obj, name);
+
+    if (!known || known->kind != JSON_OBJ) {
+        json_remove(obj, slice_str(name));
+        json_set_cstr(obj, name, json_obj(a));
+    }
+    return json_get(obj, name);
+}
+
+struct json *machine_json(struct arena *a, const struct machine *m)
+{
+    struct json *obj = m->known ? json_clone(a, m->known) : json_obj(a);
+
+    json_set_cstr(obj, "name", json_cstr(a, m->name));
+    json_set_cstr(obj, "address", json_cstr(a, m->address));
+    json_set_cstr(obj, "role", json_cstr(a, role_names[m->role]));
+    json_set_cstr(obj, "key", json_cstr(a, m->key));
+    json_set_cstr(obj, "removing", json_bool(a, m->removing));
+    json_set_cstr(obj, "sealed", json_bool(a, m->sealed));
+    json_remove(obj, SLICE_LIT("voter"));
+    if (m->tpm.ek) {
+        struct json *part = part_of(a, obj, "tpm");
+        json_set_cstr(part, "ek", json_cstr(a, m->tpm.ek));
+        json_set_cstr(part, "release", json_cstr(a, m->tpm.release));
+        json_set_cstr(part, "since_s", json_i64(a, m->tpm.since_s));
+        json_set_cstr(part, "last_s", json_i64(a, m->tpm.last_s));
+    }
+    return obj;
+}
+
+struct json *settings_json(struct arena *a, const struct settings *s)
+{
+    struct json *obj = s->known ? json_clone(a, s->known) : json_obj(a);
+
+    json_set_cstr(obj, "version", json_i64(a, FORMAT_VERSION));
+    json_set_cstr(obj, "id", json_cstr(a, s->id));
+    json_set_cstr(obj, "services", json_clone(a, s->services));
+    json_set_cstr(obj, "vault_storage", json_cstr(a, storage_names[s->storage]));
+    json_set_cstr(obj, "manual_unseal", json_bool(a, s->manual_unseal));
+    json_set_cstr(obj, "pod_network", json_cstr(a, s->pod_network));
+    json_set_cstr(obj, "cert_ttl_s", json_i64(a, s->cert_ttl_s));
+    json_set_cstr(obj, "issuer", json_cstr(a, s->issuer));
+    json_set_cstr(obj, "ca", json_cstr(a, s->ca));
+    if (settings_have_kubernetes(s)) {
+        struct json *part = part_of(a, obj, "kubernetes");
+        json_set_cstr(part, "dir", json_cstr(a, s->kubernetes.dir));
+        json_set_cstr(part, "ca", json_cstr(a, s->kubernetes.ca));
+        json_set_cstr(part, "issuer", json_cstr(a, s->kubernetes.issuer));
+    }
+    if (s->trust.serial) {
+        struct json *part = part_of(a, obj, "trust");
+        json_set_cstr(part, "serial", json_i64(a, s->trust.serial));
+        json_set_cstr(part, "required", json_bool(a, s->trust.required));
+        json_set_cstr(part, "digest", json_cstr(a, s->trust.digest));
+        json_set_cstr(part, "key", json_cstr(a, s->trust.key));
+        json_set_cstr(part, "machines", json_i64(a, s->trust.machines));
+    }
+    return obj;
+}
+
+struct json *roster_json(struct arena *a, const struct roster *r, const struct machine *viewer)
+{
+    struct json *obj = json_obj(a), *machines = json_arr(a);
+
+    roster_each (m, r) {
+        if (viewer->role != ROLE_SERVER && m->role != ROLE_SERVER &&
+            strcmp(m->name, viewer->name) != 0)
+            continue;
+        struct json *item = machine_json(a, m);
+        json_set_cstr(item, "voter", json_bool(a, m->voter));
+        json_add(machines, item);
+    }
+    json_set_cstr(obj, "settings", settings_json(a, &r->settings));
+    json_set_cstr(obj, "machines", machines);
+    return obj;
+}
+
+bool settings_have_service(const struct settings *s, const char *name)
+{
+    json_each (service, s->services)
+        if (service->kind == JSON_STR && slice_eq_str(service->text, name))
+            return true;
+    return false;
+}
+
+bool settings_have_kubernetes(const struct settings *s)
+{
+    return settings_have_service(s, "kubernetes");
+}
+
+struct machine *roster_find_name(const struct roster *r, const char *name)
+{
+    roster_each (m, r)
+        if (strcmp(m->name, name) == 0)
+            return m;
+    return NULL;
+}
+
+struct machine *roster_find_key(const struct roster *r, const char *key)
+{
+    roster_each (m, r)
+        if (strcmp(m->key, key) == 0)
+            return m;
+    return NULL;
+}
+
+struct machine *roster_find_address(const struct roster *r, const char *address)
+{
+    roster_each (m, r)
+        if (strcmp(m->address, address) == 0)
+            return m;
+    return NULL;
+}
+
+size_t roster_count_servers(const struct roster *r)
+{
+    size_t n = 0;
+
+    roster_each (m, r)
+        n += m->role == ROLE_SERVER;
+    return n;
+}
+
+int roster_check_tpm(const struct roster *r, const struct machine *m, const char *ek, struct err *e)
+{
+    roster_each (other, r)
+        if (other->tpm.ek && strcmp(other->tpm.ek, ek) == 0 && strcmp(other->key, m->key) != 0)
+            return err_say(e, ERR_IN_USE,
+                           "this TPM belongs to the machine %s: if that has been installed anew, "
+                           "type 'stead remove %s' on a server",
+                           other->name, other->name);
+    return 0;
+}
+
+int roster_check_new(const struct roster *r, const struct machine *m, struct err *e)
+{
+    const struct machine *by_key = roster_find_key(r, m->key);
+    const struct machine *by_name = roster_find_name(r, m->name);
+    const struct machine *by_address = roster_find_address(r, m->address);
+
+    if (by_key && by_key->removing)
+        return err_say(e, ERR_IN_USE, "the machine %s is being removed", by_key->name);
+    if (by_key && by_key == by_name && by_key == by_address && by_key->role == m->role)
+        return 1;
+    if (by_key)
+        return err_say(e, ERR_IN_USE, "this machine's key belongs to the %s %s at %s",
+                       role_names[by_key->role], by_key->name, by_key->address);
+    if (by_name)
+        return err_say(e, ERR_IN_USE,
+                       "the fleet has a machine %s, at %s: choose another --name, or, if that "
+                       "machine is gone for good, type 'stead remove %s' on a server",
+                       m->name, by_name->address, m->name);
+    if (by_address)
+        return err_say(e, ERR_IN_USE,
+                       "%s is the address of the machine %s: if that machine is gone for good, "
+                       "type 'stead remove %s' on a server",
+                       m->address, by_address->name, by_address->name);
+    if (settings_have_service(&r->settings, "flannel") &&
+        cidr_matches(slice_str(r->settings.pod_network), m->address))
+        return err_say(e, ERR_IN_USE, "%s lies in the pods' network %s: choose another --address",
+                       m->address, r->settings.pod_network);
+    if (m->role == ROLE_SERVER && roster_count_servers(r) >= SERVERS_MAX)
+        return err_say(e, ERR_LIMIT, "a fleet has at most %d servers: join as a worker",
+                       SERVERS_MAX);
+    if (r->n >= MACHINES_MAX)
+        return err_say(e, ERR_LIMIT, "a fleet has at most %d machines", MACHINES_MAX);
+    return m->tpm.ek ? roster_check_tpm(r, m, m->tpm.ek, e) : 0;
+}

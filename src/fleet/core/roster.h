@@ -1,0 +1,112 @@
+/*
+ * roster: a fleet's settings and machines as values, and their JSON (docs/formats/fleet.md).
+ *
+ * The module is pure. All strings lie in the caller's arena, and none is NULL unless it says so.
+ * What the readers return has been validated, so names and addresses can go into paths, URLs and
+ * settings files. Members of the JSON that this release does not know are written back unchanged.
+ *
+ * Beyond the struct's members, the settings may have `update` (rollout.h) and `seal_key`, with the
+ * `id` of vulcand's key and whether it was `adopted`. While the CA is rotated they have
+ * `next_issuer`, and later `old_issuer` and `old_key`.
+ */
+#ifndef FLEET_ROSTER_H
+#define FLEET_ROSTER_H
+
+#include "fleet/core/fleet_limits.h"
+#include "fleet/core/text.h"
+
+enum role { ROLE_WORKER, ROLE_SERVER };
+enum vault_storage { STORAGE_ETCD, STORAGE_RAFT };
+/* Both are indexed by their enum, and end with NULL. */
+extern const char *const role_names[], *const storage_names[];
+
+struct machine_tpm {
+    const char *ek, *release; /* Both are NULL until the machine has been attested. */
+    int64_t since_s, last_s;  /* The times of its first and its latest attestation. */
+};
+
+struct machine {
+    const char *name;
+    const char *address; /* IPv4 */
+    const char *key;     /* The fingerprint of the key in its MACHINE_FILE. */
+    enum role role;
+    bool removing;      /* Its removal has begun, so it has no rights any more. */
+    bool sealed;        /* Its vault was sealed when its agent last looked. */
+    bool voter;         /* Its member of etcd votes. This is not stored in the registry. */
+    int64_t revision;   /* Of its key in the registry, or 0 if it was read elsewhere. */
+    struct json *known; /* What it was read from, or NULL. */
+    struct machine_tpm tpm;
+};
+
+/* What every machine knows of the fleet's policy. The strings count only if serial is not 0. */
+struct settings_trust {
+    int64_t serial;
+    bool required;
+    const char *digest; /* The SHA-256 of its text. */
+    const char *key;    /* The company's public key as PEM. */
+    int64_t machines;   /* How many the fleet had when it took the policy. */
+};
+
+struct settings {
+    const char *id;
+    const char *ca;     /* The trusted certificates as PEM. The first is the issuer's. */
+    const char *issuer; /* The id of that issuer in vault, or "" until vault has it. */
+    const char *pod_network;
+    struct json *services; /* The names of the optional services that were chosen. */
+    enum vault_storage storage;
+    int64_t cert_ttl_s;
+    bool manual_unseal;
+    /* Only if settings_have_kubernetes: the founder's directory of programs, and the certificate
+     * and id of Kubernetes' own CA, which are "" until vault has it. */
+    struct {
+        const char *dir, *ca, *issuer;
+    } kubernetes;
+    struct settings_trust trust;
+    int64_t revision;
+    struct json *known;
+};
+
+struct roster {
+    struct settings settings;
+    struct machine *machines;
+    size_t n;
+};
+
+/* The checks and readers return 0, or ERR_USAGE and ERR_MALFORMED with the reason. */
+int machine_check_name(const char *name, struct err *e);
+int machine_check_address(const char *address, struct err *e);
+int settings_check_dir(const char *dir, struct err *e);
+int role_parse(const char *name, enum role *ret, struct err *e);
+
+int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct err *e);
+int settings_read(struct arena *a, struct json *obj, struct settings *ret, struct err *e);
+int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct err *e);
+
+struct json *machine_json(struct arena *a, const struct machine *m);
+struct json *settings_json(struct arena *a, const struct settings *s);
+/* The roster as the viewer may see it. A worker sees only the servers and itself. */
+struct json *roster_json(struct arena *a, const struct roster *r, const struct machine *viewer);
+
+bool settings_have_service(const struct settings *s, const char *name);
+bool settings_have_kubernetes(const struct settings *s);
+/* These return NULL if there is no such machine. */
+struct machine *roster_find_name(const struct roster *r, const char *name);
+struct machine *roster_find_key(const struct roster *r, const char *key);
+struct machine *roster_find_address(const struct roster *r, const char *address);
+size_t roster_count_servers(const struct roster *r);
+
+/* Returns ERR_IN_USE if a machine with another key than m's has the TPM with that EK. */
+int roster_check_tpm(const struct roster *r, const struct machine *m, const char *ek,
+                     struct err *e);
+/* Decides whether the machine may be added. Returns 0 if so, 1 if it is there already with the same
+ * name, address, key and role, ERR_IN_USE if one of these or its TPM conflicts, or ERR_LIMIT. */
+int roster_check_new(const struct roster *r, const struct machine *m, struct err *e);
+
+/* NOLINTBEGIN(bugprone-macro-parentheses): m is the name of a new variable. */
+#define roster_each(m, r) for (struct machine *m = (r)->machines; m != (r)->machines + (r)->n; m++)
+#define roster_each_server(m, r)                                                                   \
+    roster_each (m, r)                                                                             \
+        if (m->role == ROLE_SERVER)
+/* NOLINTEND(bugprone-macro-parentheses) */
+
+#endif

@@ -1,0 +1,29 @@
+/*
+ * seal_key: the pure decisions about the key with which vulcand seals its hosts' key pairs.
+ * A key is a text of 64 hexadecimal digits.
+ */
+#ifndef FLEET_SEAL_KEY_H
+#define FLEET_SEAL_KEY_H
+
+#include "fleet/core/text.h"
+
+#define SEAL_KEY_BYTES 32
+
+/* Returns the key that the text of vulcand.env sets, in lower case, or "" if it sets no valid one.
+ */
+const char *seal_key_of_settings(struct arena *a, const char *settings);
+
+enum host_kind {
+    HOST_PLAIN,      /* It has no certificate, or is no host at all. */
+    HOST_FROM_VAULT, /* Each vulcand gets its certificate from Vault. */
+    HOST_OPENED,     /* The key opens its key pair. */
+    HOST_LOCKED,     /* It has a key pair that the key does not open. */
+};
+/* Classifies a host's value in etcd. The key may be "". */
+enum host_kind seal_key_try(const char *key, struct slice value);
+
+/* Whether an operator's key becomes the fleet's, given how many hosts each opens. No two keys
+ * replace each other, so servers with different keys come to rest. */
+bool seal_key_replaces(size_t own_opens, size_t fleet_opens, bool fleet_key_is_adopted);
+
+#endif

@@ -1,0 +1,99 @@
+#include "fleet/core/text.h"
+
+#include <stdarg.h>
+
+#include "base/hex.h"
+#include "crypto/digest.h"
+
+const char *text_copy(struct arena *a, struct slice s)
+{
+    const char *copy = arena_dup(a, s.n ? (const char *)s.p : "", s.n);
+
+    assert(copy);
+    return copy;
+}
+
+const char *text_fmt(struct arena *a, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    const struct slice text = arena_vfmt(a, fmt, ap);
+    va_end(ap);
+    assert(text.p);
+    return (const char *)text.p;
+}
+
+const char *text_member(struct arena *a, const struct json *obj, const char *key)
+{
+    const struct slice s = json_get_str(obj, key);
+
+    return s.n && !memchr(s.p, 0, s.n) ? text_copy(a, s) : "";
+}
+
+struct slice text_member_bytes(struct arena *a, const struct json *obj, const char *key)
+{
+    const struct slice hex = json_get_str(obj, key);
+    uint8_t *bytes = arena_alloc(a, hex.n / 2);
+
+    assert(bytes);
+    return slice_of(bytes, hex_decode(hex, bytes) < 0 ? 0 : hex.n / 2);
+}
+
+const char *text_hex(struct arena *a, struct slice bytes)
+{
+    char *hex = arena_alloc(a, 2 * bytes.n + 1);
+
+    assert(hex);
+    hex_encode(bytes.p, bytes.n, hex);
+    hex[2 * bytes.n] = 0;
+    return hex;
+}
+
+const char *text_sha256(struct arena *a, const char *s)
+{
+    uint8_t sum[SHA256_BYTES];
+
+    sha256(slice_str(s), sum);
+    return text_hex(a, slice_of(sum, sizeof sum));
+}
+
+const char *text_join(struct arena *a, const char *list, const char *separator, const char *item)
+{
+    return text_fmt(a, "%s%s%s", list, *list ? separator : "", item);
+}
+
+const char *text_printable(struct arena *a, const char *s)
+{
+    char *copy = arena_dup(a, s, strlen(s));
+
+    assert(copy);
+    for (char *c = copy; *c; c++)
+        if ((uint8_t)*c < ' ' || *c == 0x7f)
+            *c = '?';
+    return copy;
+}
+
+const char *text_ascii(struct arena *a, struct slice s, size_t max)
+{
+    const size_t n = MIN(s.n, max);
+    char *copy = arena_alloc(a, n + 1);
+
+    assert(copy);
+    for (size_t i = 0; i < n; i++)
+        copy[i] = (char)(s.p[i] >= ' ' && s.p[i] <= '~' ? s.p[i] : '?');
+    copy[n] = 0;
+    return copy;
+}
+
+struct json *text_object(struct arena *a, ...)
+{
+    struct json *obj = json_obj(a);
+    va_list ap;
+
+    va_start(ap, a);
+    for (const char *key; (key = va_arg(ap, const char *));)
+        json_set_cstr(obj, key, json_cstr(a, va_arg(ap, const char *)));
+    va_end(ap);
+    return obj;
+}

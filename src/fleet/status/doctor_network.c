@@ -1,0 +1,263 @@
+/* The checks of the way from this machine to the servers. Nothing is sent to anyone else. */
+#include "fleet/status/doctor.h"
+
+#include <arpa/inet.h>
+#include <net/if.h>
+#include <poll.h>
+
+#include "base/clock.h"
+#include "fleet/status/status.h"
+#include "net/subnet_env.h"
+
+#define CONNECT_NS (2500 * NS_PER_MS) /* It allows for one lost packet. */
+#define PING_NS    (300 * NS_PER_MS)
+#define PINGS      3
+#define SMALL      68 /* Every network passes a packet of this size (RFC 791). */
+#define VXLAN_LINK "flannel.1"
+#define VXLAN_COST 50 /* bytes of each packet */
+
+/* The headers of the C library cannot be used, because they have a struct ip too. */
+enum { ICMP_ECHOREPLY = 0, ICMP_ECHO = 8 };
+struct echo {
+    uint8_t type, code;
+    uint16_t checksum, id, sequence;
+};
+
+static const struct port {
+    unsigned number;
+    const char *unit;
+    bool servers_only;
+    bool may_refuse; /* The service does not always listen there. */
+} ports[] = {
+    {PORT_AGENT, "stead-fleet"},
+    {PORT_ETCD, "stead-etcd"},
+    {PORT_VAULT, "stead-vault"},
+    {PORT_ETCD_PEER, "stead-etcd", true},
+    {PORT_VAULT_PEER, "stead-vault", true, true},
+};
+
+static struct sockaddr_in socket_address(const char *address, unsigned port)
+{
+    return (struct sockaddr_in){AF_INET, htons((uint16_t)port), {inet_addr(address)}};
+}
+
+static bool wait_for(int fd, short event, uint64_t deadline_ns)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    struct pollfd p = {fd, event};
+
+    return poll(&p, 1, now_ns < deadline_ns ? (int)((deadline_ns - now_ns) / NS_PER_MS) : 0) > 0;
+}
+
+/* Connects to all ports at once, and gives 0 or an errno for each. */
+static void try_ports(const char *address, size_t n, int *ret)
+{
+    const uint64_t deadline_ns = clock_mono_ns(&clock_system) + CONNECT_NS;
+    int fds[ARRAY_LEN(ports)];
+
+    for (size_t i = 0; i < n; i++) {
+        const struct sockaddr_in to = socket_address(address, ports[i].number);
+        fds[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        ret[i] =
+            fds[i] < 0 || connect(fds[i], (const struct sockaddr *)&to, sizeof to) < 0 ? errno : 0;
+    }
+    for (size_t i = 0; i < n; i++) {
+        cleanup_close int fd = fds[i];
+        socklen_t size = sizeof *ret;
+        if (ret[i] == EINPROGRESS && (!wait_for(fd, POLLOUT, deadline_ns) ||
+                                      getsockopt(fd, SOL_SOCKET, SO_ERROR, &ret[i], &size) < 0))
+            ret[i] = ETIMEDOUT;
+    }
+}
+
+/* A worker follows a new CA only through a server whose key it knows. */
+static const char *advice_on_agent(struct doctor *d, const struct report *server)
+{
+    if (d->f->self.role != ROLE_WORKER || !strstr(server->failure, "certificate verify failed"))
+        return "Type 'stead doctor' there.";
+    return text_fmt(&d->f->a,
+                    "Check both clocks. If all servers and the CA were replaced, type 'stead leave "
+                    "--local' here and 'stead remove %s' on a server, and join again.",
+                    d->f->self.name);
+}
+
+static void check_ports(struct doctor *d, const struct report *server)
+{
+    const struct machine *m = server->machine;
+    struct arena *a = &d->f->a;
+    int errors[ARRAY_LEN(ports)] = {0};
+    size_t n = 0, silent = 0;
+
+    while (n < ARRAY_LEN(ports) && (!ports[n].servers_only || d->f->self.role == ROLE_SERVER))
+        n++;
+    try_ports(m->address, n, errors);
+    for (size_t i = 0; i < n; i++)
+        silent += errors[i] && errors[i] != ECONNREFUSED;
+    if (silent == n) {
+        doctor_problem(d,
+                       text_fmt(a,
+                                "It is off, or the network or a firewall is in the way: check "
+                                "'ip route get %s', and the ports in docs/guides/fleet.md.",
+                                m->address),
+                       "no port of %s responds: %s", m->name, strerror(errors[0]));
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct slice state = json_get_str(json_get(server->json, "units"), ports[i].unit);
+        if (!errors[i] || (errors[i] == ECONNREFUSED && ports[i].may_refuse))
+            continue;
+        if (ports[i].servers_only && d->f->stage == STAGE_NONE)
+            doctor_warning(d, "That matters only if this machine is to be a server.",
+                           "TCP port %u of %s cannot be reached: %s", ports[i].number, m->name,
+                           strerror(errors[i]));
+        else if (errors[i] == ECONNREFUSED && !slice_eq_str(state, "active"))
+            doctor_problem(d, "Type 'stead doctor' there.",
+                           "%s refuses port %u, which is that of %s", m->name, ports[i].number,
+                           ports[i].unit);
+        else
+            doctor_problem(d,
+                           text_fmt(a,
+                                    "Allow it from %s. 'nft list ruleset' here and there shows "
+                                    "the rules.",
+                                    d->f->self.address ?: "this machine"),
+                           "a firewall seems to block TCP port %u of %s: %s", ports[i].number,
+                           m->name, strerror(errors[i]));
+    }
+    if (!errors[0] && server->failure && server->code != ERR_USER_NOT_FOUND)
+        doctor_problem(d, advice_on_agent(d, server), "the agent of %s fails: %s", m->name,
+                       status_clean(a, slice_str(server->failure)));
+}
+
+bool doctor_ports(struct doctor *d)
+{
+    size_t silent = 0;
+    const struct report *first = NULL;
+
+    for (size_t i = 0; i < d->n_servers; i++)
+        check_ports(d, &d->servers[i]);
+    for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
+        if (r->machine->role == ROLE_WORKER && !r->json && silent++ == 0)
+            first = r;
+    if (first)
+        doctor_warning(
+            d, "Type 'stead doctor' there. Workers have to allow TCP port 2390 from the servers.",
+            "%s%s does not respond: %s", first->machine->name,
+            silent > 1 ? text_fmt(&d->f->a, ", like %zu more workers,", silent - 1) : "",
+            status_clean(&d->f->a, slice_str(first->failure)));
+    return d->n_servers || d->n_reports > 1;
+}
+
+/* Sends an echo request of that size, including the IP header, which must not be fragmented.
+ * Returns 1 if it is answered, 0 if not, or a negated errno if it cannot be sent. */
+static int ping(const char *address, size_t size)
+{
+    const struct sockaddr_in to = socket_address(address, 0);
+    const int whole = IP_PMTUDISC_PROBE;
+    cleanup_close int fd = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMP);
+    cleanup_free struct echo *request = xcalloc(1, size);
+
+    if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof whole) < 0 ||
+        connect(fd, (const struct sockaddr *)&to, sizeof to) < 0)
+        return -errno;
+    /* The data is all zeros, so only the header counts for the checksum (RFC 792). */
+    *request = (struct echo){ICMP_ECHO, .id = (uint16_t)getpid(), .sequence = (uint16_t)size};
+    uint32_t sum = (uint32_t)htons(ICMP_ECHO << 8) + request->id + request->sequence;
+    while (sum >> 16)
+        sum = (sum & 0xffff) + (sum >> 16);
+    request->checksum = (uint16_t)~sum;
+    for (int i = 0; i < PINGS; i++) {
+        const uint64_t deadline_ns = clock_mono_ns(&clock_system) + (PING_NS << i);
+        struct {
+            uint8_t ip[20];
+            struct echo icmp;
+        } reply;
+        if (send(fd, request, size - sizeof reply.ip, 0) < 0)
+            return errno == EMSGSIZE ? 0 : -errno;
+        while (clock_mono_ns(&clock_system) < deadline_ns && wait_for(fd, POLLIN, deadline_ns))
+            if (recv(fd, &reply, sizeof reply, MSG_DONTWAIT) == sizeof reply &&
+                reply.icmp.type == ICMP_ECHOREPLY && reply.icmp.id == request->id &&
+                reply.icmp.sequence == request->sequence)
+                return 1;
+    }
+    return 0;
+}
+
+/* Returns the MTU that this machine assumes on the way there, or 0 if it has no route. */
+static size_t route_mtu(const char *address)
+{
+    const struct sockaddr_in to = socket_address(address, PORT_AGENT);
+    cleanup_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int mtu = 0;
+    socklen_t size = sizeof mtu;
+
+    if (fd < 0 || connect(fd, (const struct sockaddr *)&to, sizeof to) < 0 ||
+        getsockopt(fd, IPPROTO_IP, IP_MTU, &mtu, &size) < 0)
+        return 0;
+    return (size_t)MIN(mtu, UINT16_MAX);
+}
+
+/* Returns 0, or -ENODEV unless flanneld has set up its backend vxlan. */
+static int read_vxlan(struct doctor *d, struct subnet_env *ret)
+{
+    const char *text;
+
+    if (!if_nametoindex(VXLAN_LINK) || fleet_read_file(d->f, SUBNET_ENV_PATH, &text, NULL) < 0)
+        return -ENODEV;
+    return subnet_env_parse(slice_str(text), ret, &(struct err){0}) < 0 ? -ENODEV : 0;
+}
+
+bool doctor_mtu(struct doctor *d)
+{
+    struct subnet_env env = {0};
+    bool too_large = false;
+
+    for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
+        const char *name = s->machine->name, *address = s->machine->address;
+        const size_t mtu = route_mtu(address);
+        const int small = mtu ? ping(address, SMALL) : -ENETUNREACH;
+        if (small <= 0)
+            doctor_warning(d, "", "not checked: the MTU towards %s, because of ping: %s", name,
+                           small ? strerror(-small) : "no response");
+        else if (ping(address, mtu) == 0)
+            doctor_problem(d,
+                           text_fmt(&d->f->a,
+                                    "Give all machines the MTU of the narrowest link. 'ping -M do "
+                                    "-s SIZE %s' passes up to that MTU less 28.",
+                                    address),
+                           "small packets reach %s, but those of %zu bytes are lost", name, mtu);
+        if (mtu && !too_large && read_vxlan(d, &env) == 0 && env.mtu + VXLAN_COST > mtu) {
+            too_large = true;
+            doctor_problem(d,
+                           "Give all machines the MTU of the narrowest link, which flanneld "
+                           "follows, and restart the pods.",
+                           "the pods' MTU of %u is too large for the MTU of %zu towards %s",
+                           env.mtu, mtu, name);
+        }
+    }
+    return d->n_servers;
+}
+
+/* flanneld gives its link the first address of the machine's subnet. */
+bool doctor_pod_network(struct doctor *d)
+{
+    struct subnet_env env = {0};
+    bool checked = false;
+
+    if (read_vxlan(d, &env) < 0)
+        return false;
+    for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
+        const char *subnet = text_member(&d->f->a, s->json, "pod_subnet");
+        const char *first = text_copy(&d->f->a, slice_of(subnet, strcspn(subnet, "/")));
+        struct in_addr parsed;
+        if (inet_pton(AF_INET, first, &parsed) != 1 || ping(s->machine->address, SMALL) <= 0)
+            continue;
+        checked = true;
+        if (ping(first, SMALL) <= 0)
+            doctor_problem(d,
+                           "Allow UDP port 8472 between all machines. If it is open, read "
+                           "'journalctl -e -u stead-flanneld' on both.",
+                           "%s responds, but not over the pods' network at %s", s->machine->name,
+                           first);
+    }
+    return checked;
+}

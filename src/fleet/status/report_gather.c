@@ -1,0 +1,82 @@
+/* Asks many agents for their reports at once. */
+#include "fleet/status/report.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "fleet/client/api.h"
+#include "fleet/guard.h"
+
+/* A machine that is off takes a thread for 1.5 s, so 1,000 of them take 12 s. */
+#define THREADS_MAX 128
+/* An agent waits for etcd and for vault when they hang. */
+#define TIMEOUT_MS 6000
+
+struct gathering {
+    struct fleet *fleet;
+    pthread_mutex_t arena_lock;
+    struct report *reports;
+    const char *path;
+    unsigned timeout_ms;
+    size_t n;
+    atomic_size_t next;
+};
+
+static void *ask_in_turn(void *ctx)
+{
+    struct gathering *g = ctx;
+
+    for (size_t i; (i = atomic_fetch_add(&g->next, 1)) < g->n;) {
+        struct report *report = &g->reports[i];
+        cleanup_fleet struct fleet own;
+        struct json *response = NULL;
+        struct err e = {0};
+        fleet_init(&own);
+        report->asked_s = fleet_now_s();
+        const int r = api_call(&own, report->machine, g->path, NULL, g->timeout_ms, &response, &e);
+        report->received_s = fleet_now_s();
+        report->code = r;
+        guard_correct_report(&own, report->machine, response);
+        pthread_mutex_lock(&g->arena_lock);
+        if (r < 0)
+            report->failure = text_fmt(&g->fleet->a, "%s", e.msg);
+        else
+            report->json = json_clone(&g->fleet->a, response);
+        pthread_mutex_unlock(&g->arena_lock);
+    }
+    return NULL;
+}
+
+struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
+                                  unsigned timeout_ms, size_t *ret_n)
+{
+    struct gathering g = {f, PTHREAD_MUTEX_INITIALIZER,
+                          arena_alloc(&f->a, f->roster.n * sizeof *g.reports), path, timeout_ms};
+    pthread_t threads[THREADS_MAX];
+    size_t started = 0;
+
+    assert(g.reports);
+    roster_each (m, &f->roster)
+        if (role == ROLE_WORKER || m->role == ROLE_SERVER)
+            g.reports[g.n++] = (struct report){m};
+    while (started + 1 < MIN(g.n, (size_t)THREADS_MAX) &&
+           pthread_create(&threads[started], NULL, ask_in_turn, &g) == 0)
+        started++;
+    ask_in_turn(&g);
+    while (started)
+        pthread_join(threads[--started], NULL);
+    *ret_n = g.n;
+    return g.reports;
+}
+
+struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n)
+{
+    struct report *reports = report_gather_path(f, role, "/v1/report", TIMEOUT_MS, ret_n);
+
+    for (struct report *r = reports; r < reports + *ret_n; r++)
+        if (!r->json && strcmp(r->machine->name, f->self.name) == 0) {
+            r->json = report_make(f);
+            r->received_s = fleet_now_s();
+        }
+    return reports;
+}

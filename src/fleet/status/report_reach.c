@@ -1,0 +1,66 @@
+/* Tries the way that a worker's clients take to etcd and vault. */
+#include "fleet/status/report.h"
+
+#include "base/clock.h"
+#include "etcd-client/kv.h"
+#include "fleet/client/https.h"
+#include "fleet/identity.h"
+
+/* The proxy passes each attempt on to the next server, and two of five may hang. All attempts at
+ * one service fit into the time that `stead status` waits for a report. */
+#define ATTEMPTS   3
+#define TIMEOUT_MS 1200
+/* A read of etcd takes about eight round trips, so this allows for 300 ms between continents. */
+#define FIRST_READ_MS 2400
+
+/* A linearizable read needs the network, this machine's certificate, its user and a quorum. */
+static int read_etcd(struct fleet *f, unsigned timeout_ms, struct err *e)
+{
+    const char *endpoints[] = {text_fmt(&f->a, "https://" LOOPBACK ":%d", PORT_ETCD_PROXY), NULL};
+    const char *file = identity_file(&f->a, identity_find("client"));
+    const struct client_conf conf = {.endpoints = endpoints,
+                                     .dial_timeout_ns = timeout_ms * NS_PER_MS,
+                                     .command_timeout_ns = timeout_ms * NS_PER_MS,
+                                     .cacert = CA_FILE,
+                                     .cert = file,
+                                     .key = file};
+    cleanup_free struct key_entry *entry = NULL;
+    struct kv *kv = NULL;
+    const int r = kv_new(&conf, KV_V3, &kv, e) ?: kv_get(kv, SLICE_LIT("/shared/"), &entry, e);
+
+    kv_free(kv);
+    return r;
+}
+
+/* Any status will do. A worker must not keep the reboot lock, or give up a release, because the
+ * servers wait for their unseal keys. */
+static int ask_vault(struct fleet *f, unsigned timeout_ms, struct err *e)
+{
+    const struct https_request rq = {.host = LOOPBACK,
+                                     .port = PORT_VAULT_PROXY,
+                                     .tls.trusted_ca = CA_FILE,
+                                     .method = "GET",
+                                     .path = "/v1/sys/seal-status",
+                                     .timeout_ms = timeout_ms};
+    struct json *unused;
+
+    return https_send(f, &rq, &unused, e);
+}
+
+static int reach(struct fleet *f, const char *name,
+                 int (*attempt)(struct fleet *f, unsigned timeout_ms, struct err *e),
+                 unsigned first_ms, struct err *e)
+{
+    struct err why = {0};
+
+    for (int i = 0; i < ATTEMPTS; i++)
+        if (attempt(f, i ? TIMEOUT_MS : first_ms, &why) >= 0)
+            return 0;
+    return err_say(e, ERR_UNAVAILABLE, "cannot reach %s: %s", name, why.msg);
+}
+
+int report_reach_servers(struct fleet *f, struct err *e)
+{
+    return reach(f, "etcd", read_etcd, FIRST_READ_MS, e)
+               ?: reach(f, "vault", ask_vault, TIMEOUT_MS, e);
+}

@@ -1,0 +1,61 @@
+/*
+ * status: judges a fleet by the reports of its machines, and prints the result. The module is pure.
+ *
+ * Reports and the reboot lock are foreign text. The judgement has only strings that are short and
+ * printable ASCII, takes from a worker nothing but its own state, and builds no command from them.
+ */
+#ifndef FLEET_STATUS_H
+#define FLEET_STATUS_H
+
+#include <stdio.h>
+
+#include "fleet/status/report.h"
+
+#define LOCK_PREFIX  "/coreos.com/updateengine/rebootlock/"
+#define CHECK_PREFIX "/stead/checks/"
+/* Times are read in whole seconds, and a clock that is set by NTP is far nearer than this. */
+#define CLOCK_SKEW_MAX_S 5
+
+/* These are also the exit statuses of `stead status`. */
+enum health { HEALTH_GOOD, HEALTH_DEGRADED, HEALTH_DOWN };
+
+struct status_input {
+    const struct settings *settings;
+    const struct machine *self;
+    const struct report *reports;
+    size_t n;
+    int64_t now_s, ca_end_s;
+    /* locksmith's semaphores by their keys without LOCK_PREFIX, or NULL if they were not read. */
+    const struct json *semaphores;
+    const char *semaphores_failure; /* Why reading them has failed, or NULL. */
+    /* The records of `stead check --fleet` by profile and machine, or NULL if they were not read.
+     */
+    const struct json *checks;
+    const char *checks_failure;
+};
+
+/* Gives the object that `stead status --json` prints (docs/reference/fleet.md). */
+enum health status_judge(struct arena *a, const struct status_input *in, struct json **ret);
+/* Gives its member `checks`, in which each machine has one of these states. They end with NULL. */
+struct json *status_judge_checks(struct arena *a, const struct status_input *in);
+extern const char *const status_check_states[];
+/* Prints the whole object. Unless all is set, its length does not depend on the number of workers.
+ */
+void status_print(struct arena *a, const struct json *status, bool all, FILE *out);
+
+/* Says what to do about one of a report's problems, or returns NULL if that takes more checks. */
+const char *status_advice(const char *problem);
+/* Whether the report is of a server whose member of etcd knows a leader. */
+bool status_knows_leader(const struct report *r);
+/* By how much at least the machine's clock is ahead of ours, or behind it if that is negative. */
+int64_t status_clock_skew_s(const struct report *r);
+/* Returns whether more than half of the machines that have responded agree on the time, and gives
+ * the seconds by which they are ahead of our clock. That is 0 if they agree with it, or not at all.
+ */
+bool status_majority_clock(const struct report *reports, size_t n, int64_t *ret_ahead_s);
+/* Cuts a foreign text short, and replaces all but printable ASCII by question marks. */
+const char *status_clean(struct arena *a, struct slice foreign);
+/* Gives the size of a time in its largest unit that counts at least two, as in "5 min". */
+const char *status_span(struct arena *a, int64_t s);
+
+#endif

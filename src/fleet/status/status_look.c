@@ -1,0 +1,97 @@
+#include "fleet/status/status_look.h"
+
+#include <fnmatch.h>
+
+#include "fleet/cert.h"
+#include "fleet/client/etcd.h"
+
+static void read_semaphores(struct fleet *f, struct fleet *reader, struct status_input *in)
+{
+    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
+    struct json *semaphores = json_obj(&f->a);
+    struct kv *kv = NULL;
+    struct err e = {0};
+
+    if (etcd_connect(reader, &kv, &e) < 0 || kv_list(kv, SLICE_LIT(LOCK_PREFIX), &keys, &e) < 0) {
+        in->semaphores_failure = text_fmt(&f->a, "%s", e.msg);
+        reader->roster.n = 0; /* The next request would only wait as long again. */
+        return;
+    }
+    key_tree_for_prefix (entry, &keys, SLICE_LIT(LOCK_PREFIX)) {
+        const char *key = text_copy(&f->a, slice_of(entry->bytes, entry->key_len));
+        const struct slice value = key_entry_value(entry);
+        struct json *semaphore = NULL;
+        if (fnmatch("*/semaphore", key, 0) != 0)
+            continue;
+        /* Any worker can write here, and must not be able to fill the arena. */
+        if (f->a.used > ARENA_MAX / 4 || value.n > RESPONSE_MAX ||
+            json_parse_object(&f->a, slice_str(text_copy(&f->a, value)), &semaphore, NULL) < 0) {
+            in->semaphores_failure = text_fmt(&f->a, "%s is no semaphore", key);
+            break;
+        }
+        json_set_cstr(semaphores, key + strlen(LOCK_PREFIX), semaphore);
+    }
+    in->semaphores = in->semaphores_failure ? NULL : semaphores;
+}
+
+/* The keys are sorted, so those of a profile follow each other. A damaged record counts as none. */
+static void read_checks(struct fleet *f, struct fleet *reader, struct status_input *in)
+{
+    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
+    struct json *checks = json_obj(&f->a);
+    struct kv *kv = NULL;
+    struct err e = {0};
+
+    if (etcd_connect(reader, &kv, &e) < 0 || kv_list(kv, SLICE_LIT(CHECK_PREFIX), &keys, &e) < 0) {
+        in->checks_failure = text_fmt(&f->a, "%s", e.msg);
+        return;
+    }
+    key_tree_for_prefix (entry, &keys, SLICE_LIT(CHECK_PREFIX)) {
+        const char *path = text_copy(&f->a, key_entry_key(entry)) + strlen(CHECK_PREFIX);
+        const struct slice profile = slice_of(path, strcspn(path, "/"));
+        const struct slice value = key_entry_value(entry);
+        struct json *record = NULL;
+        if (f->a.used > ARENA_MAX / 2 || value.n > RESPONSE_MAX) {
+            in->checks_failure = "they are too large";
+            return;
+        }
+        if (!path[profile.n] ||
+            json_parse_object(&f->a, slice_str(text_copy(&f->a, value)), &record, NULL) < 0)
+            continue;
+        if (!checks->last || !slice_eq(checks->last->key, profile))
+            json_set(checks, profile, json_obj(&f->a));
+        json_set_cstr(checks->last, path + profile.n + 1, record);
+    }
+    in->checks = checks;
+}
+
+/* Only the members that have just reported a leader are asked, so nothing waits for the others. */
+static void read_etcd(struct fleet *f, struct status_input *in)
+{
+    struct machine usable[SERVERS_MAX];
+    cleanup_fleet struct fleet reader;
+
+    fleet_init(&reader);
+    reader.self = f->self;
+    reader.roster.machines = usable;
+    for (const struct report *r = in->reports; r < in->reports + in->n; r++)
+        if (status_knows_leader(r) && r->machine->voter && reader.roster.n < SERVERS_MAX)
+            usable[reader.roster.n++] = *r->machine;
+    if (reader.roster.n)
+        read_semaphores(f, &reader, in);
+    /* The results show where machines are weak, so a worker has no right to them. */
+    if (reader.roster.n && f->self.role == ROLE_SERVER)
+        read_checks(f, &reader, in);
+}
+
+enum health status_look(struct fleet *f, struct json **ret)
+{
+    cleanup_x509 X509 *ca = x509_read_pem(slice_str(f->roster.settings.ca));
+    struct status_input in = {&f->roster.settings, &f->self,
+                              .ca_end_s = ca ? x509_time_s(X509_get0_notAfter(ca)) : 0};
+
+    in.reports = report_gather(f, ROLE_WORKER, &in.n);
+    read_etcd(f, &in);
+    in.now_s = fleet_now_s();
+    return status_judge(&f->a, &in, ret);
+}

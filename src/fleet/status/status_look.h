@@ -1,0 +1,10 @@
+/* status_look: one look at the whole fleet, for `stead status` and its web UI. */
+#ifndef FLEET_STATUS_LOOK_H
+#define FLEET_STATUS_LOOK_H
+
+#include "fleet/status/status.h"
+
+/* Asks all agents of f's roster, and etcd for the reboot lock. Gives what status_judge does. */
+enum health status_look(struct fleet *f, struct json **ret);
+
+#endif

@@ -1,0 +1,46 @@
+/*
+ * trust: a server's side of attestation (attestation.h), and its copy of the fleet's policy.
+ *
+ * The settings name the policy by its digest. The copy in TPM_POLICY_FILE is used while it has that
+ * digest, so a server whose certificates have ended, and which cannot read etcd, can still decide
+ * about their renewal.
+ */
+#ifndef FLEET_TRUST_H
+#define FLEET_TRUST_H
+
+#include "fleet/trust/attestation.h"
+#include "fleet/fleet.h"
+
+/* Reads and verifies the policy that f's settings name. A fleet without one has an empty policy,
+ * which requires nothing and lists no TPM. Returns what tpm_policy_read does, or etcd's failure. */
+int trust_read_policy(struct fleet *f, struct tpm_policy *ret, struct err *e);
+/* Brings TPM_POLICY_FILE and TPM_POLICY_KEY_FILE up to date, if the fleet has a policy. */
+int trust_mirror(struct fleet *f, struct err *e);
+
+/* attestation_challenge and attestation_verify with a key that lasts as long as this process. */
+int trust_challenge(struct arena *a, const struct json *claim, struct json **ret, struct err *e);
+int trust_verify(struct fleet *f, const struct json *proof, const struct purpose *purpose,
+                 struct claim *ret, struct err *e);
+/* Gives the claim of this server's own TPM, after that has proven it like any other. */
+int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, struct err *e);
+
+/* Calls attestation_decide with the policy that f's settings name. proven is NULL if the machine
+ * has shown no proof. It also fails if that policy cannot be read. */
+int trust_decide(struct fleet *f, const struct claim *proven, bool invited, struct machine *m,
+                 struct err *e);
+/* Decides whether a member gets these certificates, or a secret if csrs is NULL, and records its
+ * attestation. Returns 0, ERR_USER_NOT_FOUND, a failure of etcd, or what trust_decide does. */
+int trust_check_member(struct fleet *f, const struct machine *member, const struct json *csrs,
+                       const struct claim *proven, struct err *e);
+/* Sends vault's shares to a server's agent, after attesting it if the fleet requires that. It needs
+ * neither etcd nor vault. Returns ERR_PERMISSION_DENIED, or what api_call does. */
+int trust_send_shares(struct fleet *f, const struct machine *to, const struct json *shares,
+                      struct json **ret, struct err *e);
+
+struct trust_counts {
+    uint64_t passed, refused;
+};
+/* Returns how many attestations this process has judged. */
+struct trust_counts trust_counts(void);
+
+#endif

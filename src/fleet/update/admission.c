@@ -1,0 +1,307 @@
+#include "fleet/update/admission.h"
+
+#define BIT(pcr) (1u << (pcr))
+/* The kernel extends it by its command line and initrd, in a way that differs between versions.
+ * The image has both, so the other two registers cover them. */
+#define PCR_KERNEL_INPUTS 9
+#define PCR_GRUB_COMMANDS 8
+#define CHANGING_PCRS     (BIT(PCR_BOOT_PROGRAMS) | BIT(PCR_KERNEL_INPUTS) | BIT(PCR_KERNEL_IMAGE))
+/* These hold the order of the boot entries, and the partitions of the disk that was booted. */
+#define UNPREDICTABLE_PCRS (BIT(1) | BIT(5))
+
+static bool is_same(const uint8_t a[SHA256_BYTES], const uint8_t b[SHA256_BYTES])
+{
+    return memcmp(a, b, SHA256_BYTES) == 0;
+}
+
+static bool has_program(const struct tpm_release *entry, const uint8_t digest[SHA256_BYTES])
+{
+    for (size_t i = 0; i < entry->n_events; i++)
+        if (entry->events[i].pcr == PCR_BOOT_PROGRAMS && is_same(entry->events[i].digest, digest))
+            return true;
+    return false;
+}
+
+/* Whether nothing in the entry rules out the release. Without events, only PCR 11 can tell. */
+static bool describes(const struct tpm_release *entry, const struct release_measurements *m)
+{
+    const uint32_t mask = entry->pcrs.mask;
+
+    if (mask & BIT(PCR_KERNEL_IMAGE) && !is_same(entry->pcrs.value[PCR_KERNEL_IMAGE], m->pcr))
+        return false;
+    if (mask & BIT(PCR_BOOT_PROGRAMS) && entry->n_events)
+        return has_program(entry, m->image);
+    return mask & BIT(PCR_KERNEL_IMAGE) || !(mask & CHANGING_PCRS);
+}
+
+static bool has_ended(const struct tpm_release *entry, int64_t now_s)
+{
+    return entry->not_after_s && now_s > entry->not_after_s;
+}
+
+static bool has_successor(const struct tpm_policy *p, const struct tpm_release *last,
+                          const struct release_measurements *next, int64_t now_s)
+{
+    for (const struct tpm_release *entry = p->releases; entry < p->releases + p->n_releases;
+         entry++)
+        if (describes(entry, next) && !has_ended(entry, now_s) &&
+            !(tpm_pcrs_differing(&entry->pcrs, &last->pcrs) & ~CHANGING_PCRS))
+            return true;
+    return false;
+}
+
+int admission_check(const struct tpm_policy *p, const char *name,
+                    const struct release_measurements *next, int64_t now_s)
+{
+    const struct tpm_release *const end = p->releases + p->n_releases;
+    bool current = false;
+    int r = ERR_NOT_FOUND;
+
+    for (const struct tpm_release *entry = p->releases; entry < end; entry++)
+        current |= strcmp(entry->name, name) == 0 && !has_ended(entry, now_s);
+    /* When the whole release has ended, its entries still say which models there are. */
+    for (const struct tpm_release *entry = p->releases; entry < end; entry++) {
+        if (strcmp(entry->name, name) != 0 || (current && has_ended(entry, now_s)))
+            continue;
+        if (!has_successor(p, entry, next, now_s))
+            return ERR_PERMISSION_DENIED;
+        r = 0;
+    }
+    return r;
+}
+
+static void replay_programs(const struct tpm_release *entry, uint8_t out[SHA256_BYTES])
+{
+    memset(out, 0, SHA256_BYTES);
+    for (size_t i = 0; i < entry->n_events; i++)
+        if (entry->events[i].pcr == PCR_BOOT_PROGRAMS)
+            tpm_pcr_extend(out, entry->events[i].digest);
+}
+
+static int check_predictable(const struct tpm_release *entry, struct err *e)
+{
+    uint8_t replayed[SHA256_BYTES];
+
+    if (entry->pcrs.mask & UNPREDICTABLE_PCRS)
+        return err_say(e, ERR_CONFIG,
+                       "the entry '%s' has PCR 1 or 5, whose next values are unknown: delete it, "
+                       "and type 'stead trust learn' with other --pcrs",
+                       entry->name);
+    replay_programs(entry, replayed);
+    if (entry->pcrs.mask & BIT(PCR_BOOT_PROGRAMS) &&
+        !is_same(replayed, entry->pcrs.value[PCR_BOOT_PROGRAMS]))
+        return err_say(e, ERR_CONFIG,
+                       "the events of the entry '%s' do not give its PCR 4: delete it, and type "
+                       "'stead trust learn' where the firmware's event log can be read",
+                       entry->name);
+    return 0;
+}
+
+static struct tpm_release derive(struct arena *a, const struct tpm_release *entry,
+                                 const struct release *last, const struct release *next)
+{
+    struct tpm_release r = {next->name, .pcrs = entry->pcrs};
+
+    r.pcrs.mask &= ~BIT(PCR_KERNEL_INPUTS);
+    r.events = arena_alloc(a, (entry->n_events + next->n_events) * sizeof *r.events);
+    assert(r.events);
+    for (size_t i = 0; i < entry->n_events; i++) {
+        struct tpm_measurement event = entry->events[i];
+        if (event.pcr == PCR_BOOT_PROGRAMS && is_same(event.digest, last->measurements.image))
+            memcpy(event.digest, next->measurements.image, SHA256_BYTES);
+        else if (event.pcr == PCR_BOOT_PROGRAMS && is_same(event.digest, last->kernel))
+            memcpy(event.digest, next->kernel, SHA256_BYTES);
+        if (event.pcr != PCR_KERNEL_INPUTS && event.pcr != PCR_KERNEL_IMAGE)
+            r.events[r.n_events++] = event;
+    }
+    for (size_t i = 0; r.pcrs.mask & BIT(PCR_KERNEL_IMAGE) && i < next->n_events; i++)
+        r.events[r.n_events++] = next->events[i];
+    replay_programs(&r, r.pcrs.value[PCR_BOOT_PROGRAMS]);
+    memcpy(r.pcrs.value[PCR_KERNEL_IMAGE], next->measurements.pcr, SHA256_BYTES);
+    return r;
+}
+
+static const struct tpm_release *find(const struct tpm_release *entries, size_t n,
+                                      const struct tpm_pcrs *pcrs)
+{
+    for (size_t i = 0; i < n; i++)
+        if (entries[i].pcrs.mask == pcrs->mask && !tpm_pcrs_differing(&entries[i].pcrs, pcrs))
+            return &entries[i];
+    return NULL;
+}
+
+static int refuse_ended(const char *name, struct err *e)
+{
+    return err_say(e, ERR_CONFIG, "the policy's release '%s' has ended: change its not_after",
+                   name);
+}
+
+/* Whether one boot can fit both. */
+static bool overlap(const struct tpm_pcrs *a, const struct tpm_pcrs *b)
+{
+    return !(tpm_pcrs_differing(a, b) & b->mask);
+}
+
+/* Whether the boot has the entry's kernel and initrd, on whatever model of machine. */
+static bool has_same_system(const struct tpm_release *entry, const struct tpm_pcrs *boot)
+{
+    const uint32_t measured = tpm_pcrs_measured(&entry->pcrs);
+    const uint32_t system = measured & BIT(PCR_KERNEL_IMAGE) ?: measured & CHANGING_PCRS;
+
+    return system && !(tpm_pcrs_differing(&entry->pcrs, boot) & system);
+}
+
+/* Returns the entry whose not_after a new one must not outlast, or NULL. That is the last of its
+ * release if they all end, or an earlier one whose boots it would admit too. A release goes by its
+ * name, or without one by what has been booted. What the new entry's predecessor, which may be
+ * NULL, admits already does not count. */
+static const struct tpm_release *find_end(const struct tpm_policy *p,
+                                          const struct tpm_release *added,
+                                          const struct tpm_pcrs *boot,
+                                          const struct tpm_release *predecessor)
+{
+    const struct tpm_release *found = NULL;
+
+    for (size_t i = 0; i < p->n_releases; i++) {
+        const struct tpm_release *entry = &p->releases[i];
+        if (added->name ? strcmp(entry->name, added->name) != 0 : !has_same_system(entry, boot))
+            continue;
+        if (!entry->not_after_s) {
+            found = NULL;
+            break;
+        }
+        if (!found || entry->not_after_s > found->not_after_s)
+            found = entry;
+    }
+    for (size_t i = 0; i < p->n_releases; i++) {
+        const struct tpm_release *entry = &p->releases[i];
+        if (entry->not_after_s && overlap(&entry->pcrs, &added->pcrs) &&
+            !(predecessor && overlap(&entry->pcrs, &predecessor->pcrs)) &&
+            (!found || entry->not_after_s <= found->not_after_s))
+            found = entry;
+    }
+    return found;
+}
+
+static int refuse_return(const struct tpm_release *ended, const struct tpm_release *added,
+                         const struct tpm_pcrs *boot, struct err *e)
+{
+    const uint32_t differing = tpm_pcrs_differing(&ended->pcrs, boot);
+    char list[TPM_PCR_MASK_TEXT_MAX];
+
+    tpm_pcr_mask_format(differing, list);
+    if (!differing)
+        return err_say(
+            e, ERR_CONFIG,
+            "this machine has booted the policy's release '%s', which has ended: start a "
+            "newer release, or delete that entry if this boot is good",
+            ended->name);
+    if (!(differing & added->pcrs.mask))
+        return err_say(e, ERR_CONFIG,
+                       "these PCRs would also admit the release '%s', which has ended: give --pcrs "
+                       "that include one of %s",
+                       ended->name, list);
+    return err_say(
+        e, ERR_CONFIG,
+        "this would add other values of PCR %s to the release '%s', which has ended: start a "
+        "newer release, or give --release with a new name if this boot is good",
+        list, ended->name);
+}
+
+int admission_learn(const struct tpm_policy *p, const struct tpm_pcrs *boot, bool exact,
+                    struct tpm_release *added, int64_t now_s, struct err *e)
+{
+    const struct tpm_release *other = NULL;
+
+    for (size_t i = 0; i < p->n_releases; i++) {
+        const struct tpm_release *entry = &p->releases[i];
+        if (tpm_pcrs_differing(&entry->pcrs, boot) || has_ended(entry, now_s) ||
+            (exact && entry->pcrs.mask != added->pcrs.mask))
+            continue;
+        other = entry;
+        if (added->name && strcmp(added->name, entry->name) != 0)
+            continue;
+        *added = *entry;
+        return tpm_pcrs_check_measured(boot, 0, e) ?: tpm_release_check_measured(entry, e);
+    }
+    if (other)
+        return err_say(e, ERR_CONFIG,
+                       "this machine has booted the policy's release '%s': leave out "
+                       "--release, or start the new release first",
+                       other->name);
+    if (tpm_pcrs_check_measured(boot, exact ? added->pcrs.mask : tpm_release_needed_pcrs(added),
+                                e) < 0)
+        return ERR_CONFIG;
+    const struct tpm_release *end = find_end(p, added, boot, NULL);
+    if (end && has_ended(end, now_s))
+        return refuse_return(end, added, boot, e);
+    added->not_after_s = end ? end->not_after_s : 0;
+    return 1;
+}
+
+int admission_review(const struct tpm_policy *p, const struct tpm_release *entry, struct err *e)
+{
+    const uint32_t loaders =
+        BIT(PCR_GRUB_COMMANDS) | BIT(PCR_KERNEL_INPUTS) | BIT(PCR_KERNEL_IMAGE);
+
+    if (tpm_release_check_measured(entry, e) < 0)
+        return ERR_CONFIG;
+    if ((tpm_pcrs_measured(&entry->pcrs) & loaders) == BIT(PCR_GRUB_COMMANDS))
+        return err_say(e, ERR_CONFIG,
+                       "the release '%s' has PCR 8 but nothing in PCR 9, so it admits any initrd: "
+                       "delete it, and learn it again without --pcrs, on a machine whose boot "
+                       "loader or kernel measures the initrd",
+                       entry->name);
+    for (size_t i = 0; i < p->n_releases; i++) {
+        const struct tpm_release *ending = &p->releases[i];
+        if (ending->not_after_s && !has_ended(entry, ending->not_after_s + 1) &&
+            overlap(&ending->pcrs, &entry->pcrs))
+            return err_say(
+                e, ERR_CONFIG,
+                "after the not_after of the release '%s', its machines may still fit the "
+                "entry '%s'",
+                ending->name, entry->name);
+    }
+    return 0;
+}
+
+int admission_add(struct arena *a, struct tpm_policy *p, const struct release *last,
+                  const struct release *next, int64_t now_s, struct err *e)
+{
+    struct tpm_release *all = arena_alloc(a, (2 * p->n_releases + 1) * sizeof *all);
+    size_t n = p->n_releases, found = 0, ended = 0;
+
+    assert(all);
+    for (size_t i = 0; i < p->n_releases; i++)
+        all[i] = p->releases[i];
+    for (const struct tpm_release *entry = all; entry < all + p->n_releases; entry++) {
+        if (!(entry->pcrs.mask & CHANGING_PCRS) || !describes(entry, &last->measurements))
+            continue;
+        /* It may have been ended because of its firmware, which must not come back. */
+        if (has_ended(entry, now_s)) {
+            ended++;
+            continue;
+        }
+        if (tpm_release_check_measured(entry, e) < 0 || check_predictable(entry, e) < 0)
+            return ERR_CONFIG;
+        found++;
+        all[n] = derive(a, entry, last, next);
+        const struct tpm_release *listed = find(all, n, &all[n].pcrs);
+        const struct tpm_release *end = listed ?: find_end(p, &all[n], &all[n].pcrs, entry);
+        if (end && has_ended(end, now_s))
+            return refuse_ended(end->name, e);
+        all[n].not_after_s = end ? end->not_after_s : 0;
+        n += !listed;
+    }
+    if (!found && ended)
+        return refuse_ended(last->name, e);
+    if (!found)
+        return err_say(e, ERR_CONFIG,
+                       "no entry of the policy has PCR 4 or 11 of the release '%s': type 'stead "
+                       "trust learn' on a machine that runs it",
+                       last->name);
+    const size_t added = n - p->n_releases;
+    p->releases = all;
+    p->n_releases = n;
+    return (int)added;
+}

@@ -1,0 +1,34 @@
+/*
+ * admission: which entries a policy gets for a release of the operating system, from a machine that
+ * has booted it or before any has. No new entry lets a release outlast its not_after.
+ *
+ * The module is pure. A policy has an entry for each release on each model of machine. The entry
+ * for the next release is that of the last, with the measurements of the kernel image exchanged.
+ */
+#ifndef FLEET_ADMISSION_H
+#define FLEET_ADMISSION_H
+
+#include "fleet/update/release.h"
+
+/* Decides about the entry `added` for a machine whose registers are `boot`. Its name may be NULL.
+ * exact: the user has chosen its PCRs, so an entry with others does not serve in its place. Returns
+ * 1 if it is to be added, with its not_after set; 0 if the machine fits an entry, which is copied
+ * to it; or ERR_CONFIG if it proves nothing or would bring back a release that has ended at now_s.
+ */
+int admission_learn(const struct tpm_policy *p, const struct tpm_pcrs *boot, bool exact,
+                    struct tpm_release *added, int64_t now_s, struct err *e);
+/* Returns 0, or ERR_CONFIG with a warning if the entry admits more than it seems to. */
+int admission_review(const struct tpm_policy *p, const struct tpm_release *entry, struct err *e);
+/* Adds an entry for `next` for each one that the policy has for `last` and that has not ended at
+ * now_s, unless it is there already. The policy has to be signed again. Returns the number of new
+ * entries, or ERR_CONFIG if it has none for `last`, the values cannot be computed or prove nothing,
+ * or `next` has ended. */
+int admission_add(struct arena *a, struct tpm_policy *p, const struct release *last,
+                  const struct release *next, int64_t now_s, struct err *e);
+/* Checks that each model that has an entry of that name would fit the policy after it has booted a
+ * release with these measurements. Returns 0, ERR_PERMISSION_DENIED, or ERR_NOT_FOUND if there is
+ * no such entry. */
+int admission_check(const struct tpm_policy *p, const char *name,
+                    const struct release_measurements *next, int64_t now_s);
+
+#endif

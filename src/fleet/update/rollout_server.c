@@ -1,0 +1,124 @@
+#include "fleet/update/rollout_server.h"
+
+#include "base/log.h"
+#include "fleet/update/admission.h"
+#include "fleet/registry.h"
+#include "fleet/trust/trust.h"
+
+int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struct machine *m,
+                           struct tpm_policy **policy, struct err *e)
+{
+    if (!f->roster.settings.trust.required)
+        return 0;
+    if (!*policy) {
+        struct tpm_policy *p = arena_alloc(&f->a, sizeof *p);
+        assert(p);
+        const int result = trust_read_policy(f, p, e);
+        if (result < 0)
+            return result;
+        *policy = p;
+    }
+    const int verdict =
+        m->tpm.release ? admission_check(*policy, m->tpm.release, &r->measurements, fleet_now_s())
+                       : ERR_NOT_FOUND;
+    if (verdict == ERR_NOT_FOUND)
+        return err_say(e, ERR_PERMISSION_DENIED,
+                       "%s has not been attested with a release that the policy has: mend that, or "
+                       "give 'stead update start' --skip %s",
+                       m->name, m->name);
+    if (verdict < 0)
+        return err_say(
+            e, ERR_PERMISSION_DENIED,
+            "the policy would refuse %s with the release '%s': type 'stead trust admit', "
+            "'sign' and 'apply' first",
+            m->name, r->release);
+    return 0;
+}
+
+static int give_turns(struct fleet *f, struct rollout *r, struct err *e)
+{
+    struct tpm_policy *policy = NULL;
+
+    for (const struct machine *m; (m = rollout_advance(&f->a, r, &f->roster));) {
+        struct err why = {0};
+        const int result = rollout_check_admitted(f, r, m, &policy, &why);
+        if (result == ERR_PERMISSION_DENIED && policy) {
+            r->state = ROLLOUT_STOPPED;
+            r->reason = text_fmt(&f->a, "%s", why.msg);
+        } else if (result < 0) {
+            return err_say(e, result, "%s", why.msg);
+        } else {
+            assert(r->n_turns < ROLLOUT_PARALLEL_MAX);
+            r->turns[r->n_turns++] = m->name;
+        }
+    }
+    return 0;
+}
+
+int rollout_step(struct fleet *f, struct err *e)
+{
+    struct settings settings = f->roster.settings;
+    struct rollout r;
+    const char *turns = "";
+    int result = rollout_read(&f->a, &settings, &r, e);
+
+    if (result < 0 || r.state != ROLLOUT_RUNNING)
+        return result;
+    result = give_turns(f, &r, e);
+    if (result < 0 || !rollout_write(&f->a, &r, &settings))
+        return result;
+    result = registry_put_settings(f, &settings, e);
+    /* All servers come to the same decision, and one of them is first. An etcd that is away fails
+     * the next round. */
+    if (result < 0)
+        return result == ERR_UNAVAILABLE ? 0 : result;
+    for (size_t i = 0; i < r.n_turns; i++)
+        turns = text_join(&f->a, turns, ",", r.turns[i]);
+    log_info("agent", "the roll-out has changed", LOG_STR("release", r.release),
+             LOG_STR("state", rollout_state_names[r.state]), LOG_STR("turns", turns),
+             LOG_STR("reason", r.reason));
+    return 0;
+}
+
+int rollout_stop(struct fleet *f, const char *reason, struct rollout *ret, struct err *e)
+{
+    const int r = registry_refresh(f, NULL, e);
+    struct settings settings = f->roster.settings;
+
+    if (r != 0)
+        return r;
+    if (rollout_read(&f->a, &settings, ret, e) < 0) {
+        ret->state = ROLLOUT_STOPPED;
+        json_remove(settings.known, SLICE_LIT("update"));
+    } else {
+        if (ret->state == ROLLOUT_NONE || ret->state == ROLLOUT_DONE)
+            return 0;
+        if (ret->state == ROLLOUT_RUNNING || !*reason)
+            ret->reason = reason;
+        ret->state = ROLLOUT_STOPPED;
+        if (!rollout_write(&f->a, ret, &settings))
+            return 0;
+    }
+    return registry_put_settings(f, &settings, e) ?: registry_refresh(f, NULL, e);
+}
+
+int rollout_record(struct fleet *f, const struct machine *m, const struct json *progress,
+                   struct err *e)
+{
+    const struct update_progress p = update_progress_read(&f->a, progress);
+    struct json *fresh = update_progress_json(&f->a, &p);
+    struct machine now;
+
+    if (p.phase == UPDATE_UNSUPPORTED)
+        return err_say(e, ERR_USAGE, "this server knows no such phase of an update");
+    const int r = registry_get_machine(f, m->name, &now, e);
+    if (r == ERR_NOT_FOUND || (r == 0 && (now.removing || strcmp(now.key, m->key) != 0)))
+        return err_say(e, ERR_USER_NOT_FOUND, "it knows no machine with this key");
+    if (r < 0)
+        return r;
+    const struct json *old = json_get(now.known, "update");
+    if (old && json_equal(old, fresh))
+        return 0;
+    json_set_cstr(now.known, "update", fresh);
+    return registry_put_machine(f, &now, e);
+}

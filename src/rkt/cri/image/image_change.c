@@ -1,0 +1,191 @@
+#include "rkt/cri/image/image_change.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "rkt/cri/image/image_catalog.h"
+#include "rkt/cri/image/image_name.h"
+#include "rkt/cri/pods.h"
+#include "rkt/fetch/fetch.h"
+#include "rkt/store/tree.h"
+
+/* Takes a tag from the records of all other images for good, so that it does not return to one of
+ * them when its owner is removed. */
+static int untag_others(const struct catalog *c, struct store *store, const char *tag,
+                        const Cri__Image *owner, struct err *e)
+{
+    for (const struct catalog_record *it = c->records; it; it = it->next) {
+        struct image record;
+        if (it->image == owner || !it->tag || strcmp(it->tag, tag) != 0)
+            continue;
+        int r = store_find_key(store, c->arena, it->key, &record, e);
+        record.untagged = true;
+        if (r == 0 && record.by_root)
+            r = store_update(store, &record, e);
+        if (r < 0 && r != -ENOENT)
+            return r;
+    }
+    return 0;
+}
+
+/* ---- pulling ---- */
+
+struct pull {
+    const struct cri *cri;
+    struct store *store;
+    struct arena *arena;
+    const Cri__AuthConfig *secret;
+    struct config config;
+    struct ref ref;
+    uint64_t begun_ns;                                /* since 1970 */
+    char key[IMAGE_KEY_MAX], digest[DIGEST_TEXT_MAX]; /* the result */
+};
+
+/* Plain HTTP is allowed to loopback because it does not leave the machine, not even for a proxy. */
+static bool may_be_plain(const struct registry_endpoint *at, const char *url)
+{
+    return registry_is_loopback(url) || (at->mirror && registry_same(at->mirror, url));
+}
+
+/* With mirror NULL, the registry itself is asked. */
+static int pull_from(struct pull *p, const struct mirror *mirror, struct err *e)
+{
+    struct rkt rkt = *p->cri->rkt;
+    struct registry_endpoint at = {
+        .mirror = mirror ? mirror->url : NULL,
+        .auth = registry_find_auth(&p->config, mirror ? mirror->host : p->ref.registry),
+        .may_be_plain = rkt.insecure & INSECURE_HTTP ? NULL : may_be_plain,
+    };
+
+    if (!p->cri->conf->require_trust)
+        rkt.insecure |= INSECURE_IMAGE;
+    if (mirror ? mirror->is_plain : registry_is_loopback(p->ref.registry))
+        rkt.insecure |= INSECURE_HTTP;
+    int r = pull_secret_apply(p->arena, p->secret, p->ref.registry, &at, e);
+    return r < 0 ? r : fetch_from(&rkt, p->store, &p->ref, &at, p->key, p->digest, e);
+}
+
+/* Rendering checks the layers against the configuration, so an image that fails does not stay,
+ * unless it was here before and lacks only room. A file system that cannot hold the whiteouts of
+ * overlayfs can still hold the merged layers. */
+static int render(struct pull *p, struct image *record, struct err *e)
+{
+    struct tree_stack stack;
+    int r = tree_render(p->store, p->arena, record, false, &stack, e);
+
+    if (r == -EPERM || r == -EOPNOTSUPP)
+        r = tree_render(p->store, p->arena, record, true, &stack, e);
+    if (r < 0 && !(store_is_full(r) && record->import_ns < p->begun_ns))
+        (void)store_remove(p->store, p->key, NULL);
+    return r;
+}
+
+static int pull_and_render(struct pull *p, const struct mirror *mirror, struct err *e)
+{
+    struct image record;
+    int r = pull_from(p, mirror, e);
+
+    r = r < 0 ? r : store_find_key(p->store, p->arena, p->key, &record, e);
+    if (r == 0 && !record.by_root)
+        r = err_say(e, ERR_NOT_TRUSTED, "somebody other than root has replaced the image's record");
+    r = r < 0 ? r : render(p, &record, e);
+    if (r < 0 || (!record.untagged && strcmp(record.repo_digest, p->digest) == 0))
+        return r;
+    record.untagged = false;
+    memcpy(record.repo_digest, p->digest, sizeof(p->digest));
+    return store_update(p->store, &record, e);
+}
+
+static int try_endpoints(struct pull *p, const char *name, struct err *e)
+{
+    for (char **text = p->cri->conf->registry_mirrors; text && *text; text++) {
+        struct mirror mirror;
+        if (mirror_parse(*text, &mirror, NULL) < 0 ||
+            !registry_same(mirror.registry, p->ref.registry))
+            continue;
+        if (pull_and_render(p, &mirror, e) == 0)
+            return 0;
+        log_warn("cri", "cannot pull from the mirror", LOG_STR("image", name),
+                 LOG_STR("mirror", mirror.url), LOG_STR("error", e->msg));
+    }
+    int r = pull_and_render(p, NULL, e);
+    /* kubelet shows these words as the reason why the pod waits. */
+    if (r == REGISTRY_NOT_SIGNED)
+        return err_wrap(e, r, "SignatureValidationFailed");
+    return r == ERR_UNAVAILABLE ? err_wrap(e, r, "RegistryUnavailable") : r;
+}
+
+int image_pull(const struct cri *cri, struct store *store, struct arena *a, const char *name,
+               const Cri__AuthConfig *secret, const char **ret_id, struct err *e)
+{
+    cleanup_free char *url = xasprintf("docker://%s", name);
+    struct pull p = {.cri = cri, .store = store, .arena = a, .secret = secret};
+    struct catalog c;
+
+    p.begun_ns = clock_wall_ns(&clock_system);
+    int r = config_load(cri->rkt, CONFIG_AUTH, &p.config, e);
+
+    r = r < 0 ? r : ref_parse(a, url, false, &p.ref, e);
+    r = r < 0 ? r : try_endpoints(&p, name, e);
+    config_free(&p.config);
+    r = r < 0 ? r : catalog_read(&c, store, a, NULL, e);
+    if (r < 0)
+        return r;
+    for (const struct catalog_record *it = c.records; it; it = it->next)
+        if (strcmp(it->key, p.key) == 0) {
+            *ret_id = it->image->id;
+            return untag_others(&c, store, name, it->image, e);
+        }
+    return err_say(e, -ENOENT, "the image was removed while it was pulled");
+}
+
+/* ---- removing ---- */
+
+/* kubelet takes the images of other pods for unused, even its own if it runs with fly. Removing
+ * one would free nothing, and its pod could not start again. */
+static int check_unused(const struct cri *cri, const struct catalog *c, const Cri__Image *image,
+                        struct err *e)
+{
+    cleanup_free struct pod_id *ids = NULL;
+    struct sandbox *sandbox;
+    size_t n = 0;
+    int r = pod_list(cri->rkt, PLACE_RUN, PLACE_RUN, &ids, &n, e);
+
+    for (size_t i = 0; r == 0 && i < n; i++) {
+        if (pods_find_sandbox(cri->pods, ids[i].uuid, &sandbox, NULL) == 0)
+            continue;
+        for (const struct catalog_record *it = c->records; r == 0 && it; it = it->next)
+            if (it->image == image && pod_runs_image(cri->rkt, &ids[i], it->key))
+                r = err_say(e, -EBUSY,
+                            "the image is in use by pod \"%s\", which is not one of Kubernetes",
+                            ids[i].uuid);
+    }
+    return r;
+}
+
+int image_remove(const struct cri *cri, struct store *store, struct arena *a, const char *name,
+                 struct err *e)
+{
+    struct catalog c;
+    int r = catalog_read(&c, store, a, NULL, e);
+    const Cri__Image *image = r < 0 ? NULL : catalog_find(&c.list, name);
+
+    if (!image)
+        return r;
+    r = check_unused(cri, &c, image, e);
+    for (size_t i = 0; r == 0 && i < image->n_repo_tags; i++)
+        r = untag_others(&c, store, image->repo_tags[i], image, e);
+    if (store_is_full(r)) /* kubelet removes images to make room, so that must not need any. */
+        r = 0;
+    for (const struct catalog_record *it = c.records; r == 0 && it; it = it->next) {
+        r = it->image == image ? store_remove_record(store, it->key, e) : 0;
+        r = r == -ENOENT ? 0 : r; /* Another call has been faster. */
+    }
+    return r;
+}
+
+int image_collect(struct store *store, struct err *e)
+{
+    int trees = tree_prune(store, e), blobs = store_sweep(store, trees < 0 ? NULL : e);
+
+    return trees < 0 ? trees : blobs == -EBUSY ? 1 : blobs ?: trees;
+}

@@ -1,0 +1,283 @@
+/* A new command in a container. It runs below `rkt-stage1 enter`, which relays its streams. */
+#include "rkt/cri/stream/exec.h"
+
+#include <fcntl.h>
+#include <sys/wait.h>
+#include <termios.h>
+
+#include "base/process.h"
+#include "base/utf8.h"
+#include "rkt/cri/in_vm.h"
+#include "rkt/cri/stream/stream_fd.h"
+#include "rkt/cri/stream/streams.h"
+#include "rkt/engine/engine.h"
+
+/* Each is three processes. 110 pods have a few hundred probes, for which sessions leave room. */
+#define COMMANDS_MAX (SESSIONS_MAX + 1000)
+/* The engine has this long to kill the command and exit. If it is killed itself while its app
+ * stops, it leaves the command for an ancestor to reap, and the pod cannot end before that. */
+#define KILL_MS 120000
+
+struct command {
+    struct exec base;
+    pid_t pid;
+    struct stream_fd *process; /* NULL once it has been reaped */
+    struct stream_fd *stdio[3];
+    int report; /* the pipe of ENTER_REPORT_FD */
+    bool tty, wanted[3];
+    int last_read; /* The two outputs take turns. */
+    uv_timer_t kill_timer;
+    void (*on_event)(void *ctx); /* NULL once it has been closed */
+    void *ctx;
+};
+
+static size_t ncommands;
+
+int exec_find_container(const struct cri *cri, const char *id, struct container **ret,
+                        struct err *e)
+{
+    const int r = pods_find_container(cri->pods, id, ret, e);
+
+    if (r == 0 && ((*ret)->status->state != CRI__CONTAINER_STATE__RUNNING ||
+                   (*ret)->sandbox->phase != PHASE_READY))
+        return err_say(e, -ESRCH, "container %s is not running", (*ret)->id);
+    return r;
+}
+
+static void on_closed(uv_handle_t *timer)
+{
+    ncommands--;
+    free(timer->data);
+}
+
+/* kubelet counts any exit code against a probe, so none is given that is not the command's. */
+static void take_result(struct command *c)
+{
+    const int status = process_wait(c->pid), code = process_exit_code(status);
+    cleanup_close int report = take_fd(&c->report);
+    char text[ERR_MSG_MAX] = "";
+    const bool has_begun = read(report, text, sizeof text - 1) > 0 && !text[0];
+    char *reason = text + has_begun;
+
+    utf8_tame(reason, strlen(reason), false);
+    if (*reason)
+        err_say(&c->base.failure, -ENOEXEC, "%s", reason);
+    else if (!has_begun || !WIFEXITED(status))
+        err_say(&c->base.failure, -EIO, "rkt-stage1 has ended with status %d %s", code,
+                has_begun ? "while the command ran" : "before the command began");
+    else
+        c->base.exit_code = code;
+}
+
+static void on_process_end(void *ctx)
+{
+    struct command *c = ctx;
+
+    take_result(c);
+    stream_fd_close(&c->process);
+    uv_timer_stop(&c->kill_timer);
+    if (c->on_event)
+        c->on_event(c->ctx);
+    else
+        uv_close((uv_handle_t *)&c->kill_timer, on_closed);
+}
+
+static void on_kill_timer(uv_timer_t *timer)
+{
+    kill(((struct command *)timer->data)->pid, SIGKILL);
+}
+
+void exec_kill(struct exec *x)
+{
+    struct command *c = container_of(x, struct command, base);
+
+    if (!c->process || uv_is_active((uv_handle_t *)&c->kill_timer))
+        return;
+    kill(c->pid, SIGTERM);
+    uv_timer_start(&c->kill_timer, on_kill_timer, KILL_MS, 0);
+}
+
+/* Only the engine writes to our pipes, so all output is in them when it has exited. */
+static int command_read(struct exec *x, struct control_message *ret)
+{
+    struct command *c = container_of(x, struct command, base);
+
+    for (int tries = 0; tries < 2; tries++) {
+        const int i = c->last_read = c->last_read == STDOUT_FILENO ? STDERR_FILENO : STDOUT_FILENO;
+        if (!c->stdio[i])
+            continue;
+        c->stdio[i]->readable |= !c->process;
+        const ssize_t n = stream_fd_read(c->stdio[i], ret->bytes, CONTROL_PAYLOAD_MAX);
+        if (n > 0 && c->wanted[i]) {
+            ret->channel = (enum control_channel)i;
+            ret->payload = slice_of(ret->bytes, (size_t)n);
+            return 1;
+        }
+        if (n == 0 || !c->process)
+            stream_fd_close(&c->stdio[i]);
+    }
+    return c->process ? -EAGAIN : 0;
+}
+
+static ssize_t command_write(struct exec *x, struct slice bytes)
+{
+    struct command *c = container_of(x, struct command, base);
+    struct stream_fd **in = &c->stdio[STDIN_FILENO];
+    const ssize_t n = *in && c->process && bytes.n ? stream_fd_write(*in, bytes) : -EPIPE;
+
+    if (n >= 0)
+        return n ?: -EAGAIN;
+    stream_fd_close(in);
+    return (ssize_t)bytes.n;
+}
+
+static void command_resize(struct exec *x, struct winsize size)
+{
+    const struct command *c = container_of(x, struct command, base);
+    const struct stream_fd *master = c->stdio[STDOUT_FILENO];
+
+    if (c->tty && c->process && master && ioctl(master->fd, TIOCSWINSZ, &size) == 0)
+        kill(c->pid, SIGWINCH);
+}
+
+static void command_poll(struct exec *x, bool reading)
+{
+    struct command *c = container_of(x, struct command, base);
+
+    for (int i = 0; i < 3; i++)
+        stream_fd_poll(c->stdio[i], reading && i != STDIN_FILENO);
+}
+
+static void command_close(struct exec *x)
+{
+    struct command *c = container_of(x, struct command, base);
+
+    exec_kill(x);
+    c->on_event = NULL;
+    for (int i = 0; i < 3; i++)
+        stream_fd_close(&c->stdio[i]);
+    if (!c->process)
+        uv_close((uv_handle_t *)&c->kill_timer, on_closed);
+}
+
+static const struct exec_ops command_ops = {command_read, command_write, command_resize,
+                                            command_poll, command_close};
+
+struct stdio {
+    int ours[3], theirs[3];
+    int report[2]; /* a pipe */
+};
+
+static void stdio_close(struct stdio *s)
+{
+    for (int i = 0; i < 3; i++) {
+        cleanup_close_p(&s->ours[i]);
+        cleanup_close_p(&s->theirs[i]);
+    }
+    cleanup_close_p(&s->report[0]);
+    cleanup_close_p(&s->report[1]);
+}
+
+/* Without a pipe for it, the input is /dev/null. */
+static bool open_pipes(struct stdio *s, bool with_input)
+{
+    for (int i = with_input ? 0 : 1, ends[2]; i < 3; i++) {
+        if (pipe2(ends, O_CLOEXEC) < 0)
+            return false;
+        s->ours[i] = ends[i == STDIN_FILENO];
+        s->theirs[i] = ends[i != STDIN_FILENO];
+    }
+    return true;
+}
+
+/* The command gets a terminal of the pod's, which does the echoing and editing. This one is raw
+ * from the start, so that early input reaches that one unchanged. */
+static bool open_terminal(struct stdio *s)
+{
+    const int flags = O_RDWR | O_NOCTTY | O_CLOEXEC;
+    const int master = s->ours[STDOUT_FILENO] = posix_openpt(flags);
+    struct termios modes;
+
+    if (master < 0 || unlockpt(master) < 0 || tcgetattr(master, &modes) < 0)
+        return false;
+    for (int i = 0; i < 3; i++)
+        if ((s->theirs[i] = ioctl(master, TIOCGPTPEER, flags)) < 0)
+            return false;
+    cfmakeraw(&modes);
+    s->ours[STDIN_FILENO] = fcntl(master, F_DUPFD_CLOEXEC, 0);
+    return s->ours[STDIN_FILENO] >= 0 && tcsetattr(master, TCSANOW, &modes) == 0;
+}
+
+static int start_engine(const struct cri *cri, const struct exec_spec *spec, const struct stdio *s,
+                        pid_t *ret, struct err *e)
+{
+    cleanup_pod struct pod *pod = NULL;
+    struct container *c;
+    const int r =
+        exec_find_container(cri, spec->container, &c, e) ?: sandbox_open(cri, c->sandbox, &pod, e);
+
+    if (r != 0)
+        return r;
+    cleanup_free char *path = in_vm(c->sandbox->request)
+                                  ? in_vm_stage1(cri)
+                                  : xasprintf("/proc/%d/fd/%d", (int)getpid(), cri->stage1);
+    cleanup_free char *pid = xasprintf("--pid=%d", (int)c->sandbox->pid);
+    cleanup_free char *app = xasprintf("--appname=%s", c->id);
+    const char *const first[] = {"rkt-stage1", "enter", pid, app, "--as-app", "--report", "--"};
+    cleanup_free const char **argv = xcalloc(ARRAY_LEN(first) + spec->ncmd + 1, sizeof *argv);
+
+    for (size_t i = 0; i < ARRAY_LEN(first) + spec->ncmd; i++)
+        argv[i] = i < ARRAY_LEN(first) ? first[i] : spec->cmd[i - ARRAY_LEN(first)];
+    const struct process_conf conf = {.argv = argv,
+                                      .path = path,
+                                      .env =
+                                          (const char *[]){spec->tty ? "TERM=xterm" : NULL, NULL},
+                                      .dir = pod->path,
+                                      .stdio = s->theirs,
+                                      .fd3 = &s->report[1],
+                                      .own_group = true,
+                                      .parent_death_signal = SIGTERM};
+    return process_start(&conf, ret, e);
+}
+
+int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **ret, struct err *e)
+{
+    __attribute__((cleanup(stdio_close))) struct stdio s = {{-1, -1, -1}, {-1, -1, -1}, {-1, -1}};
+    pid_t pid = 0;
+
+    if (ncommands >= COMMANDS_MAX)
+        return err_say(e, ERR_LIMIT, "%d commands are running already", COMMANDS_MAX);
+    if (!(spec->tty ? open_terminal(&s) : open_pipes(&s, spec->streams[STDIN_FILENO])) ||
+        pipe2(s.report, O_CLOEXEC | O_NONBLOCK) < 0)
+        return err_set(e, -errno, "make the command's input and output");
+    const int r = start_engine(cri, spec, &s, &pid, e);
+    if (r < 0)
+        return r;
+    close(take_fd(&s.theirs[STDOUT_FILENO])); /* This leaves a descriptor for the pidfd. */
+    const int pidfd = process_watch(pid);
+    if (pidfd < 0) {
+        kill(pid, SIGKILL);
+        process_wait(pid);
+        return err_set(e, pidfd, "watch the command");
+    }
+    struct command *c = xmalloc(sizeof *c);
+    *c = (struct command){.base.ops = &command_ops,
+                          .pid = pid,
+                          .process = stream_fd_new(&cri->daemon.loop, pidfd, on_process_end, c),
+                          .report = take_fd(&s.report[0]),
+                          .tty = spec->tty,
+                          .on_event = spec->on_event,
+                          .ctx = spec->ctx};
+    for (int i = 0; i < 3; i++) {
+        c->wanted[i] = spec->streams[i];
+        if (s.ours[i] >= 0)
+            c->stdio[i] =
+                stream_fd_new(&cri->daemon.loop, take_fd(&s.ours[i]), c->on_event, c->ctx);
+    }
+    stream_fd_poll(c->process, true);
+    uv_timer_init(&cri->daemon.loop, &c->kill_timer);
+    c->kill_timer.data = c;
+    ncommands++;
+    *ret = &c->base;
+    return 0;
+}

@@ -1,0 +1,92 @@
+#include "skydns/kube/kube_table.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+struct slice kube_key(char out[static KUBE_KEY_MAX], const char *fmt, ...)
+{
+    va_list args;
+
+    va_start(args, fmt);
+    const int n = vsnprintf(out, KUBE_KEY_MAX, fmt, args);
+    va_end(args);
+    assert(n >= 0 && n < KUBE_KEY_MAX);
+    return slice_of(out, (size_t)n);
+}
+
+struct kube_row kube_row_of(const struct key_entry *entry)
+{
+    struct kube_row row;
+
+    memcpy(&row, key_entry_value(entry).p, sizeof row);
+    return row;
+}
+
+static void set_row(struct key_tree *tree, struct slice key, struct kube_row row, bool present)
+{
+    free(present ? key_tree_put(tree, key_entry_new(key, slice_of(&row, sizeof row)))
+                 : key_tree_remove(tree, key));
+}
+
+/* Puts or removes all rows of an object. Each key has the object's name, so no two objects share
+ * one. */
+static void set_rows(struct kube_table *t, struct kube_object *o, bool present)
+{
+    const size_t items = 1 + o->nports + o->naddresses;
+    char key[KUBE_KEY_MAX], ip[IP_TEXT];
+
+    t->items = present ? t->items + items : t->items - items;
+    set_row(&t->objects, kube_key(key, "%s/%s", o->namespace, o->name), (struct kube_row){o},
+            present);
+    for (size_t i = 0; i < o->naddresses; i++) {
+        const struct kube_row row = {o, &o->addresses[i]};
+        const char *hostname = row.address->hostname;
+
+        ip_text(&row.address->ip, ip);
+        set_row(&t->by_name,
+                kube_key(key, "%s/%s/%s/%s/%s", o->namespace, o->service, hostname, ip, o->name),
+                row, present);
+        set_row(&t->by_address, kube_key(key, "%s/%s/%s/%s", ip, o->namespace, o->name, hostname),
+                row, present);
+    }
+}
+
+static struct kube_object *find(const struct kube_table *t, const char *namespace, const char *name)
+{
+    char key[KUBE_KEY_MAX];
+    const struct key_entry *entry =
+        key_tree_get(&t->objects, kube_key(key, "%s/%s", namespace, name));
+
+    return entry ? kube_row_of(entry).object : NULL;
+}
+
+const struct kube_object *kube_table_get(const struct kube_table *t, const char *namespace,
+                                         const char *name)
+{
+    return find(t, namespace, name);
+}
+
+void kube_table_remove(struct kube_table *t, const char *namespace, const char *name)
+{
+    struct kube_object *o = find(t, namespace, name);
+
+    if (o)
+        set_rows(t, o, false);
+    kube_object_free(o);
+}
+
+void kube_table_put(struct kube_table *t, struct kube_object *o)
+{
+    kube_table_remove(t, o->namespace, o->name);
+    set_rows(t, o, true);
+}
+
+void kube_table_deinit(struct kube_table *t)
+{
+    for (const struct key_entry *entry = t->objects.first; entry; entry = entry->next)
+        kube_object_free(kube_row_of(entry).object);
+    key_tree_deinit(&t->objects);
+    key_tree_deinit(&t->by_name);
+    key_tree_deinit(&t->by_address);
+    *t = (struct kube_table){0};
+}

@@ -1,0 +1,427 @@
+/*
+ * The records that services stand for.
+ */
+#include "skydns/respond/tally.h"
+
+#define ALIASES_MAX    8 /* in one chain, as in the original */
+#define DEFAULT_WEIGHT 100
+#define STRING_MAX     255 /* bytes of one string in a TXT record */
+
+/*
+ * Services.
+ */
+
+/* Kubernetes has its part of the domain to itself. Its reverse names come before those in etcd. */
+static bool look_up(struct query *q, struct slice name, uint16_t type, enum zone_scope scope,
+                    struct services *ret)
+{
+    if (q->r->kube && kube_zone_lookup(q->r->kube, dns_name_slice(&q->settings->domain), name, type,
+                                       &q->budget, ret))
+        return true;
+    return !query_is_kubernetes(q, name) && zone_lookup(&q->r->zone, name, scope, &q->budget, ret);
+}
+
+bool answer_exists(struct query *q, struct slice name)
+{
+    struct services unused;
+
+    return query_is_kubernetes(q, name) ? look_up(q, name, DNS_SOA, ZONE_KEY, &unused)
+                                        : zone_has(&q->r->zone, name, &q->budget);
+}
+
+/* Gives the services of a name with their defaults, and returns whether the name exists. type is
+ * that of the records to be made. */
+static bool find(struct query *q, struct slice name, uint16_t type, enum zone_scope scope,
+                 struct services *ret)
+{
+    *ret = (struct services){0};
+    const bool exists = look_up(q, name, type, scope, ret);
+
+    for (size_t i = 0; i < ret->n; i++) {
+        struct service *s = &ret->at[i];
+        s->ttl = s->ttl ? MIN(s->ttl, (int64_t)INT32_MAX) : q->settings->ttl;
+        s->priority = s->priority ?: q->settings->priority;
+        s->weight = s->weight ?: DEFAULT_WEIGHT;
+    }
+    return exists;
+}
+
+static void add(struct query *q, struct dns_records *to, struct slice name, uint16_t type,
+                const struct service *s, struct slice data)
+{
+    scratch_add(&q->r->arena, to, name, type, (uint32_t)s->ttl, data);
+}
+
+/* The type DNS_ANY stands for both families. */
+static void add_address(struct query *q, struct dns_records *to, struct slice name, uint16_t type,
+                        const struct service *s)
+{
+    const uint16_t own = s->ip.family == AF_INET ? DNS_A : DNS_AAAA;
+
+    if (s->ip.family && (type == own || type == DNS_ANY))
+        add(q, to, name, own, s, slice_of(s->ip.b, ip_len(&s->ip)));
+}
+
+/*
+ * Addresses and aliases.
+ */
+
+/* The names that have led to a name. */
+struct chain {
+    struct slice name;
+    const struct chain *before;
+    size_t length;
+};
+
+static bool add_addresses(struct query *q, struct dns_records *to, struct slice owner,
+                          uint16_t type, const struct chain *chain);
+static bool add_texts(struct query *q, struct dns_records *to, struct slice owner,
+                      const struct chain *chain);
+
+static bool chain_has(const struct chain *chain, struct slice name)
+{
+    while (chain && !slice_eq(chain->name, name))
+        chain = chain->before;
+    return chain != NULL;
+}
+
+/* Adds the addresses of a name that an alias or a target points to. Returns whether an alias to it
+ * is of use. */
+static bool resolve(struct query *q, struct dns_records *to, struct slice name, uint16_t type,
+                    const struct chain *before)
+{
+    const struct chain chain = {name, before, before ? before->length + 1 : 0};
+    const size_t n = to->n;
+
+    if (chain_has(before, name) || dns_name_is_root(name) || chain.length > ALIASES_MAX ||
+        q->budget.work < 0)
+        return false;
+    if (add_addresses(q, to, name, type, &chain) || query_is_own(q, name) ||
+        q->budget.read == ZONE_PENDING)
+        return to->n > n;
+    if (type != DNS_ANY)
+        return remote_addresses(q, name, type, false, to);
+    const bool exists = remote_addresses(q, name, DNS_A, true, to);
+    return remote_addresses(q, name, DNS_AAAA, true, to) || exists;
+}
+
+/* The specification gives an ExternalName its CNAME record also if the target has nothing of the
+ * type. Alone, it must not hide that the target could not be looked up. */
+static bool alias_stands_alone(const struct query *q, struct slice target,
+                               const struct chain *chain)
+{
+    return query_is_kubernetes(q, chain->name) && !chain_has(chain, target) && !q->failed &&
+           q->budget.read == ZONE_READ;
+}
+
+/* Makes the first usable host name, from a random one on, the alias of owner. */
+static void add_alias(struct query *q, struct dns_records *to, struct slice owner, uint16_t type,
+                      const struct services *list, const struct chain *chain)
+{
+    const size_t first = q->settings->round_robin ? rng_below(&q->r->rng, list->n) : 0, n = to->n;
+
+    for (size_t i = 0; i < list->n; i++) {
+        const struct service *s = &list->at[(first + i) % list->n];
+        if (s->name.n == 0)
+            continue;
+        add(q, to, owner, DNS_CNAME, s, s->name);
+        if (resolve(q, to, s->name, type, chain) || alias_stands_alone(q, s->name, chain))
+            return;
+        to->n = n;
+    }
+}
+
+/* A name that has addresses cannot be an alias too, so it takes those of its host name. */
+static void add_addresses_of_alias(struct query *q, struct dns_records *to, struct slice owner,
+                                   uint16_t type, const struct service *s,
+                                   const struct chain *chain)
+{
+    struct dns_records found = {0};
+
+    resolve(q, &found, s->name, type, chain);
+    for (size_t i = 0; i < found.n; i++)
+        if (found.at[i].type == DNS_A || found.at[i].type == DNS_AAAA)
+            scratch_add(&q->r->arena, to, owner, found.at[i].type,
+                        MIN(found.at[i].ttl, (uint32_t)s->ttl), found.at[i].data);
+}
+
+/* As in CoreDNS, the domain's own addresses are those of apex.dns.DOMAIN if that exists. */
+static struct slice name_with_addresses(struct query *q, struct slice name)
+{
+    const struct slice apex = dns_name_slice(&q->settings->apex);
+
+    return slice_eq(name, dns_name_slice(&q->settings->domain)) &&
+                   zone_has(&q->r->zone, apex, &q->budget)
+               ? apex
+               : name;
+}
+
+/* Adds the addresses or, for DNS_TXT, the texts of chain->name under the name owner, and returns
+ * whether it exists. */
+static bool add_addresses(struct query *q, struct dns_records *to, struct slice owner,
+                          uint16_t type, const struct chain *chain)
+{
+    if (type == DNS_TXT)
+        return add_texts(q, to, owner, chain);
+    struct services list;
+    const bool exists = find(q, name_with_addresses(q, chain->name), type, ZONE_TREE, &list);
+    bool has_addresses = false;
+
+    services_select_group(&list);
+    for (size_t i = 0; i < list.n; i++) {
+        add_address(q, to, owner, type, &list.at[i]);
+        has_addresses |= list.at[i].ip.family != 0;
+    }
+    for (size_t i = 0; i < list.n && has_addresses; i++)
+        if (list.at[i].name.n)
+            add_addresses_of_alias(q, to, owner, type, &list.at[i], chain);
+    if (list.n > 0 && !has_addresses)
+        add_alias(q, to, owner, type, &list, chain);
+    return exists;
+}
+
+/*
+ * Records that point to a host.
+ */
+
+/* Returns the host name of a service, or the name of its key if its host is an address, without
+ * `strip` labels. Returns an empty slice if there is none. */
+static struct slice target_of(struct query *q, const struct service *s, int64_t strip)
+{
+    struct slice target = s->name;
+    struct dns_name own;
+
+    if (s->ip.family && zone_name(&q->r->zone, s->key, &own) == 0)
+        target = scratch_copy(&q->r->arena, dns_name_slice(&own));
+    if (target.n > 0 && strip > 0 && strip < (int64_t)dns_name_labels(target))
+        for (; strip > 0; strip--)
+            target = dns_name_parent(target);
+    return target;
+}
+
+/* Adds a record whose data is `fixed` and the service's target, and the target's addresses. */
+static void add_with_target(struct query *q, const struct service *s, struct slice fixed,
+                            struct tally *resolved)
+{
+    const struct slice target =
+        target_of(q, s, q->in.type == DNS_NS && q->r->zone.v2 ? 0 : s->target_strip);
+    struct dns_records *additional = query_section(q, DNS_ADDITIONAL);
+
+    if (target.n == 0)
+        return;
+    uint8_t *data = scratch_alloc(&q->r->arena, fixed.n + target.n);
+    memcpy(mempcpy(data, fixed.p, fixed.n), target.p, target.n);
+    add(q, query_section(q, DNS_ANSWER), q->in.name, q->in.type, s,
+        slice_of(data, fixed.n + target.n));
+    if (s->ip.family)
+        add_address(q, additional, target, DNS_ANY, s);
+    else if (!tally_add(resolved, hash_more(q, 0, target), 1))
+        resolve(q, additional, target, DNS_ANY, NULL);
+}
+
+/* A weight becomes the service's share, in percent, of all weights of its priority. An endpoint of
+ * Kubernetes has at least 1, because clients take the first record if all have 0. */
+static void add_srv(struct query *q, struct services *list)
+{
+    const bool kubernetes = query_is_kubernetes(q, q->name);
+
+    if ((q->r->zone.v2 || kubernetes) && list->n > 1)
+        drop_equal_services(q, list);
+    struct tally weights = tally_new(q, list->n), resolved = tally_new(q, list->n);
+
+    for (size_t i = 0; i < list->n; i++)
+        if (service_has_host(&list->at[i]))
+            tally_add(&weights, (uint64_t)list->at[i].priority, (uint64_t)list->at[i].weight);
+    for (size_t i = 0; i < list->n; i++) {
+        const struct service *s = &list->at[i];
+        uint8_t fixed[6];
+        if (!service_has_host(s))
+            continue;
+        dns_put16(fixed, (uint16_t)s->priority);
+        const uint64_t share =
+            100 * (uint64_t)s->weight / tally_add(&weights, (uint64_t)s->priority, 0);
+        dns_put16(fixed + 2, (uint16_t)(share ?: kubernetes));
+        dns_put16(fixed + 4, (uint16_t)s->port);
+        add_with_target(q, s, slice_of(fixed, sizeof fixed), &resolved);
+    }
+}
+
+static void add_mx_or_ns(struct query *q, struct services *list)
+{
+    struct tally resolved = tally_new(q, list->n);
+
+    for (size_t i = 0; i < list->n; i++) {
+        uint8_t preference[2];
+        dns_put16(preference, (uint16_t)list->at[i].priority);
+        if (q->in.type == DNS_NS || list->at[i].mail)
+            add_with_target(q, &list->at[i], slice_of(preference, q->in.type == DNS_MX ? 2 : 0),
+                            &resolved);
+    }
+}
+
+/*
+ * Other records.
+ */
+
+struct slice answer_text(struct query *q, struct slice text)
+{
+    uint8_t *data = scratch_alloc(&q->r->arena, text.n + text.n / STRING_MAX + 1), *p = data;
+
+    for (size_t n; text.n > 0; text = slice_skip(text, n)) {
+        n = MIN(text.n, (size_t)STRING_MAX);
+        *p = (uint8_t)n;
+        p = mempcpy(p + 1, text.p, n);
+    }
+    return slice_of(data, (size_t)(p - data));
+}
+
+/* Decodes escapes as in a zone file. A backslash that begins none stays. */
+static struct slice unescape(struct query *q, struct slice text)
+{
+    uint8_t *out = scratch_alloc(&q->r->arena, text.n);
+    size_t n = 0;
+
+    while (text.n > 0) {
+        struct slice rest = slice_skip(text, 1);
+        const int c = text.p[0] == '\\' ? dns_take_escape(&rest) : text.p[0];
+        out[n++] = c < 0 ? '\\' : (uint8_t)c;
+        text = c < 0 ? slice_skip(text, 1) : rest;
+    }
+    return slice_of(out, n);
+}
+
+/* On v3 keys, a name that has only host names leads to their texts, as in CoreDNS. */
+static bool add_texts(struct query *q, struct dns_records *to, struct slice owner,
+                      const struct chain *chain)
+{
+    struct services list;
+    const bool exists = find(q, chain->name, DNS_TXT, ZONE_TREE, &list);
+    bool is_alias = list.n > 0 && (!q->r->zone.v2 || query_is_kubernetes(q, chain->name));
+
+    services_select_group(&list);
+    for (const struct service *s = list.at; list.n && s < list.at + list.n; s++) {
+        if (s->text.n)
+            add(q, to, owner, DNS_TXT, s, answer_text(q, unescape(q, s->text)));
+        is_alias &= !s->text.n && !s->ip.family;
+    }
+    if (is_alias)
+        add_alias(q, to, owner, DNS_TXT, &list, chain);
+    return exists;
+}
+
+static void add_host_names(struct query *q, struct services *list)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->at[i].name.n)
+            add(q, query_section(q, DNS_ANSWER), q->in.name, q->in.type, &list->at[i],
+                list->at[i].name);
+}
+
+/* external-dns gives each record a key below its name, and a targetstrip that leads back there.
+ * Other keys below a name are not its alias, or a resolver would follow that for SRV too. */
+static bool add_cname(struct query *q, struct slice name)
+{
+    struct services list;
+    struct dns_name own;
+    const bool exists = find(q, name, DNS_CNAME, ZONE_KEY, &list);
+
+    add_host_names(q, &list);
+    if (!exists || list.n > 0 || slice_eq(name, dns_name_slice(&q->settings->domain)))
+        return exists;
+    find(q, name, DNS_CNAME, ZONE_TREE, &list);
+    size_t kept = 0;
+    for (size_t i = 0; i < list.n; i++) {
+        const struct service s = list.at[i];
+        if (s.ip.family)
+            return true;
+        if (zone_name(&q->r->zone, s.key, &own) == 0 &&
+            (int64_t)(dns_name_labels(dns_name_slice(&own)) - dns_name_labels(name)) ==
+                s.target_strip)
+            list.at[kept++] = s;
+    }
+    list.n = kept;
+    add_host_names(q, &list);
+    return true;
+}
+
+void answer_soa(struct query *q, enum dns_section section, uint32_t ttl)
+{
+    const struct settings *s = q->settings;
+    /* The serial, and the times for refresh, retry, expiry and negative caching. */
+    const uint32_t numbers[] = {(uint32_t)(q->request->now_s / 3600 * 3600), 28800, 7200, 604800,
+                                s->min_ttl};
+    const size_t size = s->ns.n + s->hostmaster.n + sizeof numbers;
+    uint8_t *data = scratch_alloc(&q->r->arena, size);
+    uint8_t *p = mempcpy(mempcpy(data, s->ns.b, s->ns.n), s->hostmaster.b, s->hostmaster.n);
+
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        put_be32(p + 4 * i, numbers[i]);
+    scratch_add(&q->r->arena, query_section(q, section), dns_name_slice(&s->domain), DNS_SOA, ttl,
+                slice_of(data, size));
+}
+
+/* Whether the name stands for one address, and not for a network. */
+static bool is_whole_address(struct slice name)
+{
+    return dns_name_labels(name) == (dns_name_within(name, SLICE_LIT("\3ip6\4arpa\0")) ? 34 : 6);
+}
+
+static bool add_by_type(struct query *q, struct slice name)
+{
+    static const struct {
+        uint16_t type;
+        enum zone_scope scope;
+        bool grouped;
+        void (*add)(struct query *q, struct services *list);
+    } types[] = {
+        {DNS_SRV, ZONE_TREE, true, add_srv},
+        {DNS_MX, ZONE_TREE, false, add_mx_or_ns},
+        {DNS_NS, ZONE_TREE, true, add_mx_or_ns},
+        {DNS_PTR, ZONE_TREE, false, add_host_names},
+    };
+    const uint16_t type = q->in.type;
+    const bool apex = slice_eq(name, dns_name_slice(&q->settings->domain));
+    const bool reverse = dns_name_within(name, SLICE_LIT("\4arpa\0"));
+    struct services list;
+
+    if (type == DNS_CNAME)
+        return add_cname(q, name);
+    /* For any other type than SRV, a name of Kubernetes may be an alias. */
+    if (type == DNS_A || type == DNS_AAAA || type == DNS_TXT ||
+        (type != DNS_SRV && query_is_kubernetes(q, name)))
+        return add_addresses(q, query_section(q, DNS_ANSWER), q->in.name, type,
+                             &(struct chain){name});
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (types[i].type != type || (type == DNS_NS && !apex) || (type == DNS_PTR && !reverse))
+            continue;
+        const bool exists =
+            find(q, type == DNS_NS ? dns_name_slice(&q->settings->ns) : name, type,
+                 type == DNS_PTR && !is_whole_address(name) ? ZONE_KEY : types[i].scope, &list);
+        if (types[i].grouped)
+            services_select_group(&list);
+        types[i].add(q, &list);
+        return exists;
+    }
+    if (apex && type == DNS_SOA)
+        answer_soa(q, DNS_ANSWER, q->settings->ttl);
+    if (apex && type == DNS_DNSKEY && q->r->signer)
+        scratch_add(&q->r->arena, query_section(q, DNS_ANSWER), q->in.name, type, q->settings->ttl,
+                    slice_of(q->r->signer->key->data, q->r->signer->key->data_size));
+    return apex || answer_exists(q, name);
+}
+
+bool answer_records(struct query *q, struct slice name)
+{
+    struct dns_records *answer = query_section(q, DNS_ANSWER);
+    const bool exists = add_by_type(q, name);
+    uint32_t ttl = q->settings->ttl;
+
+    drop_equal_records(q, answer);
+    drop_equal_records(q, query_section(q, DNS_ADDITIONAL));
+    /* As in the original, several records share one TTL, which is at most the default. */
+    for (size_t i = 0; i < answer->n; i++)
+        ttl = MIN(ttl, answer->at[i].ttl);
+    for (size_t i = 0; i < answer->n && answer->n > 1; i++)
+        answer->at[i].ttl = ttl;
+    return exists || slice_eq(name, dns_name_slice(&q->settings->domain));
+}

@@ -1,0 +1,46 @@
+/*
+ * dnssec: signs responses as they are made (RFC 4034, RFC 4035). Absence is proved by NSEC3 records
+ * that cover nothing but the name in question (RFC 7129, appendix B), so the zone cannot be listed.
+ * The module is pure, but for the randomness that OpenSSL needs.
+ */
+#ifndef SKYDNS_DNSSEC_H
+#define SKYDNS_DNSSEC_H
+
+#include "skydns/respond/dnssec_key.h"
+#include "skydns/zone/lru.h"
+#include "wire/dns/message.h"
+
+struct signer {
+    struct dnssec_key *key; /* owned */
+    /* Random names make a new proof each, so proofs must not displace the signatures of data. */
+    struct lru data, proofs;
+};
+
+/* Takes the key. Each of the two caches holds `capacity` signatures. */
+struct signer *signer_new(struct dnssec_key *key, const uint64_t seed[2], size_t capacity);
+void signer_free(struct signer *s);
+
+/* The signing of one response. */
+struct signing {
+    struct signer *signer;
+    struct arena *arena; /* one of scratch.h */
+    uint64_t now_s;      /* since 1970 */
+    uint32_t ttl;        /* Signatures cover at least this TTL, so they outlast a falling one. */
+    unsigned allowed;    /* So many signatures may be computed; cached ones are free. */
+    unsigned computed;
+};
+
+/* Names must be in lower case and within the key's zone. */
+
+/* Appends the proof that the name has no record of this type (RFC 5155, section 7.2.3). */
+void dnssec_deny_type(struct signing *s, struct slice name, uint16_t type, uint32_t ttl,
+                      struct dns_records *to);
+/* Appends the proof that a name does not exist although its parent does (section 7.2.2). */
+void dnssec_deny_name(struct signing *s, struct slice name, uint32_t ttl, struct dns_records *to);
+
+/* Appends an RRSIG for each set of records within the zone. The records of a set must be adjacent
+ * and different, the names in their data must be in lower case, and they get their smallest TTL.
+ * Returns 0, -EAGAIN if more signatures are needed than allowed, or ERR_INTERNAL. */
+int dnssec_sign(struct signing *s, struct dns_records *records);
+
+#endif

@@ -1,0 +1,61 @@
+/*
+ * settings: the command line, and the settings that result when the key /skydns/config is laid
+ * over it. The module is pure.
+ */
+#ifndef SKYDNS_SETTINGS_H
+#define SKYDNS_SETTINGS_H
+
+#include <limits.h>
+
+#include "base/opt.h"
+#include "skydns/zone/address.h"
+#include "wire/dns/name.h"
+
+#define PATH_PREFIX_MAX 200 /* bytes of -path-prefix; paths are built on the stack */
+#define NETWORKS_MAX    64  /* of -forward-for, which are searched one by one */
+
+struct flags {
+    /* These can also be set in etcd. */
+    char *addr, *domain, *local, *hostmaster, *dnssec, *nameservers;
+    bool systemd, round_robin, ns_rotate, no_rec;
+    int64_t timeout_ns, priority, ttl, min_ttl, scache, rcache, rcache_ttl, ndots;
+
+    char **machines, *tls_key, *tls_cert, *ca_cert, *username, *password, *path_prefix;
+    char *forward_for, *dot_addr, *dot_cert, *dot_key, *metrics_addr;
+    char **kube_api, *kube_ca_cert, *kube_token_file, *kube_cert, *kube_key;
+    bool etcd3, stubzones, verbose, version;
+};
+extern const struct opt flag_rows[];
+
+static inline bool flags_name_kubernetes(const struct flags *f)
+{
+    return f->kube_api && f->kube_api[0];
+}
+
+/* It holds no pointers, so it can be copied. */
+struct settings {
+    struct dns_name domain, hostmaster;
+    struct dns_name ns;          /* ns.dns.DOMAIN */
+    struct dns_name apex;        /* apex.dns.DOMAIN */
+    struct dns_name stubs;       /* stub.dns.DOMAIN */
+    struct dns_name local_alias; /* local.dns.DOMAIN, which stands for `local` if that is set */
+    struct dns_name local;
+    uint32_t ttl, min_ttl, rcache_ttl; /* seconds */
+    uint16_t priority;
+    size_t scache, rcache, ndots;
+    uint64_t timeout_ns;
+    bool systemd, round_robin, ns_rotate, no_rec;
+    struct addresses listen, listen_tls, nameservers;
+    size_t networks;
+    struct cidr forward_for[NETWORKS_MAX];
+    char dnssec[PATH_MAX]; /* the key's files without their suffixes, or "" */
+};
+
+/* config is the JSON of the key in etcd, or empty. system has the name servers to use if neither
+ * names any. Returns 0, or a negative code with the name of the wrong setting in e. */
+int settings_make(const struct flags *flags, struct slice config, const struct addresses *system,
+                  struct settings *ret, struct err *e);
+/* Whether queries of this client may be forwarded. */
+bool settings_trust(const struct settings *s, const struct ip *client);
+
+#endif

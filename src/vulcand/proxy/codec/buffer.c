@@ -1,0 +1,83 @@
+#include "vulcand/proxy/codec/buffer.h"
+
+#define SMALLEST_BITS 10 /* 1 KiB holds most heads. */
+#define CLASSES       8  /* Blocks of up to 128 KiB are kept for reuse. */
+#ifdef __SANITIZE_ADDRESS__
+#define KEPT_BYTES_MAX 0 /* The sanitizer sees a use after free only in what was really freed. */
+#else
+#define KEPT_BYTES_MAX (8u << 20) /* enough for a few hundred requests at a time */
+#endif
+
+struct free_block {
+    struct free_block *next;
+};
+
+static struct free_block *free_lists[CLASSES];
+static size_t kept_bytes, total_bytes;
+
+/* Class c has blocks of 2^(SMALLEST_BITS + c) bytes. */
+static unsigned class_of(size_t bytes)
+{
+    if (bytes <= (size_t)1 << SMALLEST_BITS)
+        return 0;
+    return (unsigned)(64 - __builtin_clzll(bytes - 1) - SMALLEST_BITS);
+}
+
+static struct buffer allocate(size_t bytes)
+{
+    unsigned class = class_of(bytes);
+    struct buffer b = {.cap = (size_t)1 << (SMALLEST_BITS + class)};
+
+    total_bytes += b.cap;
+    if (class < CLASSES && free_lists[class]) {
+        b.p = (uint8_t *)free_lists[class];
+        free_lists[class] = free_lists[class]->next;
+        kept_bytes -= b.cap;
+    } else {
+        b.p = xmalloc(b.cap);
+    }
+    return b;
+}
+
+void buffer_free(struct buffer *b)
+{
+    if (!b->p)
+        return;
+    unsigned class = class_of(b->cap);
+
+    total_bytes -= b->cap;
+    if (class < CLASSES && kept_bytes + b->cap <= KEPT_BYTES_MAX) {
+        struct free_block *block = (void *)b->p;
+
+        block->next = free_lists[class];
+        free_lists[class] = block;
+        kept_bytes += b->cap;
+    } else {
+        free(b->p);
+    }
+    *b = (struct buffer){0};
+}
+
+void buffer_make_room(struct buffer *b, size_t n)
+{
+    size_t len = buffer_len(b);
+
+    /* Moving no more than was dropped keeps the cost proportional to the bytes that pass. */
+    if (b->p && len + n <= b->cap && len <= b->start) {
+        memmove(b->p, b->p + b->start, len);
+    } else {
+        struct buffer larger = allocate(len + MAX(n, len / 2));
+
+        if (b->p)
+            memcpy(larger.p, b->p + b->start, len);
+        buffer_free(b);
+        *b = larger;
+    }
+    b->start = 0;
+    b->end = len;
+}
+
+size_t buffer_total_bytes(void)
+{
+    return total_bytes;
+}

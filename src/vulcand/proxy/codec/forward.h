@@ -1,0 +1,27 @@
+/*
+ * forward: the heads that the proxy sends, made from those that it received. Pure.
+ *
+ * Hop-by-hop fields are left out (RFC 9110, section 7.6.1). A result points into its source and
+ * its options, and is freed with head_free.
+ */
+#ifndef VULCAND_PROXY_FORWARD_H
+#define VULCAND_PROXY_FORWARD_H
+
+#include "vulcand/proxy/codec/head.h"
+
+struct forward_options {
+    struct slice authority, path, query; /* of the request to the server */
+    struct slice client_ip;              /* empty on a Unix socket */
+    struct slice hostname;               /* for X-Forwarded-Server, or empty */
+    bool is_https;                       /* how the client is connected */
+    bool trusts_client;                  /* The client's X-Forwarded-* and X-Real-Ip are kept. */
+    bool needs_plain_body;               /* Accept-Encoding and Range are left out. */
+};
+
+/* Adds X-Forwarded-For, -Proto, -Host, -Port, -Server and X-Real-Ip as the original does. */
+void forward_request(const struct head *in, const struct forward_options *o, struct head *ret);
+/* Adds the date if the server sent none, and a Set-Cookie field unless set_cookie is empty. */
+void forward_response(const struct head *in, struct slice date, struct slice set_cookie,
+                      struct head *ret);
+
+#endif
