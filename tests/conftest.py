@@ -1,5 +1,6 @@
 """Fixtures of the end-to-end and damage tests. ETCD_BIN names the server under test (default
 build/bin/etcd); with Debian's /usr/bin/etcd the same tests check themselves against upstream."""
+import gc
 import os
 import pathlib
 import sys
@@ -8,6 +9,7 @@ import zlib
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
 # subprocess forks to start a program as another user. gRPC would stop its threads for that, and start them in the child too.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
+gc.set_threshold(20000)  # By default, Python would search the thousands of collected tests for garbage again and again.
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
 
 import pytest  # noqa: E402

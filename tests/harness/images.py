@@ -16,7 +16,7 @@ DOCKER_TYPES = {"manifest": DOCKER + "distribution.manifest.v2+json",
                 "config": DOCKER + "container.image.v1+json", "layer": DOCKER + "image.rootfs.diff.tar.gzip"}
 OCI_TYPES = {"manifest": OCI + "manifest.v1+json", "index": OCI + "index.v1+json", "config": OCI + "config.v1+json",
              "layer": OCI + "layer.v1.tar+gzip"}
-PACK = {"": bytes, "gz": lambda b: gzip.compress(b, mtime=0), "bz2": bz2.compress, "xz": lzma.compress,
+PACK = {"": bytes, "gz": lambda b: gzip.compress(b, compresslevel=1, mtime=0), "bz2": bz2.compress, "xz": lzma.compress,
         "zst": lambda b: subprocess.run(["zstd", "-q", "-c"], input=b, stdout=subprocess.PIPE, check=True).stdout}
 
 
