@@ -23,7 +23,7 @@ def enable_auth(server):
 
 
 def test_renewals_are_answered_while_the_leader_cannot_apply():
-    with Cluster(3, args=("--bcrypt-cost=4", "--election-timeout=2000")) as cluster:
+    with Cluster(3, args=("--bcrypt-cost=4",)) as cluster:
         for member in cluster.members:
             member.may_stall()
         leader, follower = cluster.start().wait_leader(), cluster.followers()[0]
