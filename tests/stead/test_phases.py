@@ -90,3 +90,15 @@ def test_the_build_ends_when_an_installation_beside_it_fails(tmp_path):
 @pytest.mark.parametrize("name", ["peers-4of3", "peers-0of3", "crash-1of2", "none-asan"])
 def test_a_phase_that_would_run_nothing_is_refused(name):
     assert in_dev('check_arguments test "$1"', name).returncode == 3
+
+
+def test_a_second_run_leaves_the_reports_of_the_first_alone(tmp_path):
+    done = in_dev('BUILD_DIR=$1; (begin_reports); begin_reports; touch "$REPORTS/first.log"; (begin_reports)', tmp_path)
+    assert done.returncode == 1 and "another ./dev test" in done.stderr and (tmp_path / "reports/first.log").exists()
+
+
+def test_a_moved_checkout_is_configured_anew(tmp_path):
+    done = in_dev("""BUILD_DIR=$1/build OPTIMIZATION= CFLAGS= calls=$1/calls
+        env() { mkdir -p "$BUILD_DIR"; touch "$BUILD_DIR/build.ninja"; echo "$ROOT" >>"$calls"; }
+        for ROOT in /old /old /new /new; do configure_plain false; done""", tmp_path)
+    assert (tmp_path / "calls").read_text().split() == ["/old", "/new"], done.stderr
