@@ -30,7 +30,8 @@ static bool serve(const void *ctx)
         return letter == 'i';
     m.flags |= DNS_QR;
     m.edns.options = SLICE_EMPTY;
-    if (dns_name_eq(m.name, SLICE_LIT("\1a\4test\0")))
+    if (dns_name_eq(m.name, SLICE_LIT("\1a\4test\0")) ||
+        dns_name_eq(m.name, SLICE_LIT("\1f\4test\0")))
         m.sections[DNS_ANSWER] = (struct dns_records){&text, 1};
     else if (letter != 'e')
         m.rcode = letter == 'f' ? DNS_SERVFAIL : DNS_NXDOMAIN;
@@ -53,6 +54,9 @@ static void missing_records_differ_from_failures(void **state)
         {{"missing.test", .search = true}, -ENOENT},
         {{"empty.test"}, -ENOENT},
         {{"failing.test"}, ERR_UNAVAILABLE},
+        {{"failing", .search = true}, ERR_UNAVAILABLE},
+        {{"f", .search = true}, 0}, /* f.other fails, and f.test has the record. */
+        {{"f.", .search = true}, ERR_UNAVAILABLE},
         {{"interrupted.test"}, ERR_UNAVAILABLE, "interrupted"},
         {{"silent.test", .deadline_ns = 1}, ERR_UNAVAILABLE, "timed out"},
         {{"silent.test", .resend_ms = 1}, ERR_UNAVAILABLE},
@@ -85,7 +89,7 @@ static int set_up(void **state)
         return -1;
     snprintf(address, sizeof address, "127.0.0.1:%u", ntohs(at.sin_port));
     arena_init(&arena, DNS_QUERY_ARENA_MAX);
-    return setenv("LOCALDOMAIN", ". test", 1);
+    return setenv("LOCALDOMAIN", ". other test", 1);
 }
 
 static int tear_down(void **state)
