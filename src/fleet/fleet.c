@@ -212,6 +212,15 @@ int fleet_save_roster(struct fleet *f, struct err *e)
     return r ?: write_json(f, ROSTER_FILE, roster_json(&f->a, &f->roster, &f->self), e);
 }
 
+int fleet_get_secret(struct fleet *f, const char *key, const char **ret, struct err *e)
+{
+    struct json *secrets = NULL;
+    const int r = read_json(f, SECRETS_FILE, &secrets, e);
+
+    *ret = text_member(&f->a, r == 0 ? secrets : NULL, key);
+    return r == -ENOENT ? 0 : r;
+}
+
 int fleet_lock(const char *name, unsigned wait_ms, struct err *e)
 {
     cleanup_free char *path = xasprintf(RUN_DIR "/%s.lock", name);

@@ -26,6 +26,7 @@ enum stage {
 };
 
 #define ROSTER_FILE        STATE_DIR "/roster.json"
+#define SECRETS_FILE       STATE_DIR "/secrets.json"
 #define BACKUP_RECORD_FILE STATE_DIR "/backup.json"
 
 struct fleet {
@@ -62,6 +63,10 @@ int fleet_load_member(struct fleet *f, enum role role, struct err *e);
 int fleet_set_stage(struct fleet *f, enum stage stage, struct err *e);
 /* Writes the copy of the roster and the CAs' files, where they differ from f->roster. */
 int fleet_save_roster(struct fleet *f, struct err *e);
+
+/* Gives a secret setting of `stead config set`, or "" if it is not set. It reads this server's
+ * copy, so it needs neither etcd nor vault. Returns 0, a negated errno or ERR_MALFORMED. */
+int fleet_get_secret(struct fleet *f, const char *key, const char **ret, struct err *e);
 
 /* Takes the lock of that name in RUN_DIR. Returns its descriptor, which the caller closes, or
  * ERR_IN_USE if another task keeps it for wait_ms, or a negated errno. */

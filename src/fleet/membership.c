@@ -167,7 +167,7 @@ static bool is_known_as_active(struct fleet *f, const struct machine *m)
 
     return vault_call_anonymous(f, "GET", "sys/leader", NULL, &leader, &(struct err){0}) == 0 &&
            slice_eq_str(json_get_str(leader, "leader_address"),
-                        text_fmt(&f->a, "https://%s:%d", m->address, PORT_VAULT));
+                        text_url(&f->a, m->address, PORT_VAULT));
 }
 
 static int check_stepped_down(struct fleet *f, void *machine, struct err *e)

@@ -79,7 +79,7 @@ static const char *client_settings(struct fleet *f, const char *original)
 static const char *etcd_settings(struct fleet *f, const char *original)
 {
     struct arena *a = &f->a;
-    const char *client = text_fmt(a, "https://%s:%d", f->self.address, PORT_ETCD);
+    const char *client = text_url(a, f->self.address, PORT_ETCD);
     const char *peer = etcd_peer_url(f, &f->self), *more = inherited_limits(f, original);
 
     if (*f->etcd_dir)

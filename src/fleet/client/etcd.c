@@ -16,7 +16,7 @@ static const struct client_conf with_certificate = {
 
 static const char *client_url(struct fleet *f, const char *address)
 {
-    return text_fmt(&f->a, "https://%s:%d", address, PORT_ETCD);
+    return text_url(&f->a, address, PORT_ETCD);
 }
 
 /* Ids prove nothing: a second cluster may have the same ones, and a restore changes them. So it is
@@ -160,7 +160,7 @@ static int unless(int r, int harmless)
 
 const char *etcd_peer_url(struct fleet *f, const struct machine *m)
 {
-    return text_fmt(&f->a, "https://%s:%d", m->address, PORT_ETCD_PEER);
+    return text_url(&f->a, m->address, PORT_ETCD_PEER);
 }
 
 int etcd_members(struct fleet *f, struct members *ret, struct err *e)

@@ -20,7 +20,7 @@ static int start(struct fleet *f, const struct https_request *rq, struct tls_con
                  struct http_pending **ret, struct err *e)
 {
     const struct client_http_request request = {
-        .host = text_fmt(&f->a, "%s:%u", rq->host, rq->port),
+        .host = text_host_port(&f->a, rq->host, rq->port),
         .method = rq->method,
         .target = rq->path,
         .type = "application/json",

@@ -118,7 +118,7 @@ static int join_raft(struct fleet *f, struct err *e)
     if (f->roster.settings.storage != STORAGE_RAFT)
         return r;
     roster_each_server (m, &f->roster) {
-        const char *url = text_fmt(&f->a, "https://%s:%d", m->address, PORT_VAULT);
+        const char *url = text_url(&f->a, m->address, PORT_VAULT);
         const struct json *body = text_object(&f->a, "leader_api_addr", url, "leader_ca_cert",
                                               f->roster.settings.ca, NULL);
         if (r < 0 && strcmp(m->name, f->self.name) != 0)

@@ -70,7 +70,7 @@ static int print_targets(struct fleet *f, struct err *e)
             if (pages[i].servers_only && m->role != ROLE_SERVER)
                 continue;
             struct json *group = json_obj(a), *targets = json_arr(a);
-            json_add(targets, json_fmt(a, "%s:%u", m->address, pages[i].port));
+            json_add(targets, json_cstr(a, text_host_port(a, m->address, pages[i].port)));
             json_set_cstr(group, "targets", targets);
             json_set_cstr(group, "labels",
                           text_object(a, "job", pages[i].job, "machine", m->name, "role",

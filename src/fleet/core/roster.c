@@ -228,6 +228,15 @@ struct json *roster_json(struct arena *a, const struct roster *r, const struct m
     return obj;
 }
 
+const char *settings_config(struct arena *a, const struct settings *s, enum role role,
+                            const char *key)
+{
+    const struct json *config = json_get(s->known, "config");
+    const struct json *of_role = json_get(config, role_names[role]);
+
+    return text_member(a, json_get(of_role, key) ? of_role : json_get(config, "all"), key);
+}
+
 bool settings_have_service(const struct settings *s, const char *name)
 {
     json_each (service, s->services)

@@ -87,6 +87,10 @@ struct json *settings_json(struct arena *a, const struct settings *s);
 /* The roster as the viewer may see it. A worker sees only the servers and itself. */
 struct json *roster_json(struct arena *a, const struct roster *r, const struct machine *viewer);
 
+/* Returns the value that `stead config set` has given the key for that role, or else for all
+ * machines, or "". */
+const char *settings_config(struct arena *a, const struct settings *s, enum role role,
+                            const char *key);
 bool settings_have_service(const struct settings *s, const char *name);
 bool settings_have_kubernetes(const struct settings *s);
 /* These return NULL if there is no such machine. */

@@ -58,6 +58,16 @@ const char *text_sha256(struct arena *a, const char *s)
     return text_hex(a, slice_of(sum, sizeof sum));
 }
 
+const char *text_host_port(struct arena *a, const char *host, unsigned port)
+{
+    return text_fmt(a, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
+}
+
+const char *text_url(struct arena *a, const char *host, unsigned port)
+{
+    return text_fmt(a, "https://%s", text_host_port(a, host, port));
+}
+
 const char *text_join(struct arena *a, const char *list, const char *separator, const char *item)
 {
     return text_fmt(a, "%s%s%s", list, *list ? separator : "", item);

@@ -19,6 +19,9 @@ struct slice text_member_bytes(struct arena *a, const struct json *obj, const ch
 /* Both return lower-case hexadecimal. */
 const char *text_hex(struct arena *a, struct slice bytes);
 const char *text_sha256(struct arena *a, const char *s);
+/* Return "HOST:PORT" and "https://HOST:PORT". An IPv6 address gets brackets (RFC 3986, 3.2.2). */
+const char *text_host_port(struct arena *a, const char *host, unsigned port);
+const char *text_url(struct arena *a, const char *host, unsigned port);
 /* Appends an item to a list such as "a,b". An empty list gets no separator. */
 const char *text_join(struct arena *a, const char *list, const char *separator, const char *item);
 /* Replaces the control characters of a text that another machine has sent by question marks. */
