@@ -14,27 +14,6 @@
 #define STATE_FILE STATE_DIR "/machine.json"
 #define RETRY_MS   200
 
-static const struct {
-    const char *name;
-    unsigned next;          /* A bit for each stage that may follow. */
-    const char *not_member; /* What a command says that needs a member. */
-} stages[] = {
-    [STAGE_NONE] = {"none", 1u << STAGE_FOUNDING | 1u << STAGE_JOINING | 1u << STAGE_RESTORING,
-                    "this machine is in no fleet: 'stead init' founds one, and 'stead join' "
-                    "joins one"},
-    [STAGE_FOUNDING] = {"founding", 1u << STAGE_MEMBER,
-                        "'stead init' has not finished on this machine: type it again"},
-    [STAGE_JOINING] = {"joining", 1u << STAGE_MEMBER | 1u << STAGE_LEAVING,
-                       "'stead join' has not finished on this machine: type it again, or undo it "
-                       "with 'stead leave'"},
-    [STAGE_RESTORING] = {"restoring", 1u << STAGE_MEMBER | 1u << STAGE_LEAVING,
-                         "'stead restore' has not finished on this machine: type it again, or undo "
-                         "it with 'stead leave'"},
-    [STAGE_MEMBER] = {"member", 1u << STAGE_LEAVING},
-    [STAGE_LEAVING] = {"leaving", 1u << STAGE_NONE,
-                       "'stead leave' has not finished on this machine: type it again"},
-};
-
 void fleet_init(struct fleet *f)
 {
     *f = (struct fleet){.etcd_dir = "", .vault_dir = "", .kubernetes_dir = ""};
@@ -137,8 +116,8 @@ int fleet_load(struct fleet *f, struct err *e)
     f->stage = STAGE_NONE;
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    for (size_t i = 0; i < ARRAY_LEN(stages); i++)
-        if (slice_eq_str(json_get_str(state, "stage"), stages[i].name))
+    for (size_t i = 0; stage_names[i]; i++)
+        if (slice_eq_str(json_get_str(state, "stage"), stage_names[i]))
             f->stage = (enum stage)i;
     if (f->stage == STAGE_NONE)
         return err_say(e, ERR_MALFORMED, STATE_FILE " has no stage that this release knows");
@@ -162,7 +141,7 @@ int fleet_load_member(struct fleet *f, enum role role, struct err *e)
     if (r < 0)
         return r;
     if (f->stage != STAGE_MEMBER)
-        return err_say(e, ERR_CONFIG, "%s", stages[f->stage].not_member);
+        return stage_check_member(f->stage, e);
     if (role == ROLE_WORKER || f->self.role == ROLE_SERVER)
         return 0;
     roster_each_server (m, &f->roster)
@@ -182,12 +161,12 @@ int fleet_set_stage(struct fleet *f, enum stage stage, struct err *e)
 {
     struct json *state = f->known ? json_clone(&f->a, f->known) : json_obj(&f->a);
 
-    assert(stage == f->stage || stages[f->stage].next >> stage & 1);
+    assert(stage_may_follow(f->stage, stage));
     if (stage == STAGE_NONE) {
         f->stage = stage;
         return fleet_remove_file(STATE_FILE, e) ?: fleet_remove_file(ROSTER_FILE, e);
     }
-    json_set_cstr(state, "stage", json_cstr(&f->a, stages[stage].name));
+    json_set_cstr(state, "stage", json_cstr(&f->a, stage_names[stage]));
     json_set_cstr(state, "etcd_dir", json_cstr(&f->a, f->etcd_dir));
     json_set_cstr(state, "vault_dir", json_cstr(&f->a, f->vault_dir));
     json_set_cstr(state, "kubernetes_dir", json_cstr(&f->a, f->kubernetes_dir));

@@ -8,22 +8,7 @@
 #ifndef FLEET_FLEET_H
 #define FLEET_FLEET_H
 
-#include "fleet/core/roster.h"
-
-/* The stage is recorded before a command changes anything else, so typing it again continues it.
- *
- *     none -> founding -> member -> leaving -> none
- *          -> joining  ->   (joining -> leaving, too)
- *          -> restoring ->  (likewise)
- */
-enum stage {
-    STAGE_NONE,
-    STAGE_FOUNDING,
-    STAGE_JOINING,
-    STAGE_MEMBER,
-    STAGE_LEAVING,
-    STAGE_RESTORING
-};
+#include "fleet/core/lifecycle.h"
 
 #define ROSTER_FILE        STATE_DIR "/roster.json"
 #define SECRETS_FILE       STATE_DIR "/secrets.json"

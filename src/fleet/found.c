@@ -34,8 +34,7 @@ int found_begin(struct fleet *f, const void *ctx, struct err *e)
 
 int found_certificates(struct fleet *f, const void *ctx, struct err *e)
 {
-    if (access(CA_KEY_FILE, F_OK) < 0 && errno == ENOENT)
-        return 0;
+
     return MIN(cert_renew(f, ca_sign_with_file, e), 0);
 }
 
@@ -170,7 +169,7 @@ int found_registry(struct fleet *f, const void *ctx, struct err *e)
     /* If another fleet's settings are there, this write fails. */
     if (r == ERR_CONFIG)
         r = registry_put_settings(f, &f->roster.settings, e) ?: registry_refresh(f, NULL, e);
-    return r ?: fleet_remove_file(CA_KEY_FILE, e);
+    return r;
 }
 
 int found_pod_network(struct fleet *f, const void *ctx, struct err *e)

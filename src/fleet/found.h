@@ -14,19 +14,19 @@ struct founding {
 int found_make_keys(struct fleet *f, enum stage stage, struct err *e);
 /* Does that with STAGE_FOUNDING. */
 plan_step found_begin;
-/* Issues this machine's first certificates, unless vault has the CA already. */
+/* Issues this machine's first certificates with the key in CA_KEY_FILE. */
 plan_step found_certificates;
 /* Gives the only member its address, makes roles and users, and turns authentication on. */
 plan_step found_etcd;
 /* Initializes vault and prints its keys, or asks for those that it has. Then it unseals it, sets it
  * up and gives it the CA. ctx is a struct founding. */
 plan_step found_vault;
-/* Writes the fleet's keys to etcd, and removes the CA's key from the disk. */
+/* Writes the fleet's keys to etcd. */
 plan_step found_registry;
 /* Gives flannel its network, unless etcd has one. */
 plan_step found_pod_network;
 #define NETWORK_KEY "/coreos.com/network/config"
-/* Enters STAGE_MEMBER, and forgets vault's keys. */
+/* Enters STAGE_MEMBER, and forgets vault's keys. A join and a restore end with it too. */
 plan_step found_end;
 
 /* Writes the network "pods" for rkt, unless its file exists. Every machine with flannel has it. */

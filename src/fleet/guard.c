@@ -83,21 +83,13 @@ static int find_vault_data(struct fleet *f, const char *settings, struct err *e)
     return *dir ? find_file("vault", dir, "store.db", e) : 0;
 }
 
-/* The fleet's state may be on the missing disk too, and then only /etc tells of the fleet. */
-static bool needs_data(struct fleet *f, const char *settings)
-{
-    (void)fleet_load(f, &(struct err){0});
-    if (f->stage == STAGE_MEMBER)
-        return f->self.role == ROLE_SERVER;
-    return f->stage != STAGE_FOUNDING && f->stage != STAGE_JOINING && strstr(settings, PKI_DIR);
-}
-
 int guard_start(struct fleet *f, const char *service, struct err *e)
 {
     const char *settings;
     int r = fleet_read_file(f, service_find(service)->path, &settings, e);
 
-    if (!needs_data(f, settings))
+    (void)fleet_load(f, &(struct err){0});
+    if (!lifecycle_needs_data(f->stage, f->self.role, strstr(settings, PKI_DIR)))
         r = 0;
     else if (r == 0)
         r = (strcmp(service, "etcd") == 0 ? find_etcd_data : find_vault_data)(f, settings, e);

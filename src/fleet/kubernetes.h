@@ -31,9 +31,10 @@ const char *kubernetes_kubelet_settings(struct fleet *f, const char *original);
 int kubernetes_write_files(struct fleet *f, struct err *e);
 int kubernetes_remove_files(struct fleet *f, struct err *e);
 
-/* Adds the steps that follow the start of the services: those of a first server, and the wait until
- * this machine's Node is ready. In a fleet without Kubernetes it adds none. */
-void kubernetes_plan(struct plan *p, bool first_server);
+/* These follow the start of the services. The first makes the fleet's roles and a first server's
+ * Node. */
+plan_step kubernetes_set_up;
+plan_step kubernetes_await_node;
 
 /* An API server reads the CAs for etcd only when it starts. This restarts that of this server if
  * the fleet's CAs have changed since the last call. */

@@ -177,21 +177,12 @@ static int check_ready(struct fleet *f, void *ctx, struct err *e)
                    "the Node is not ready: %s; 'journalctl -u stead-kubelet' has its log", why);
 }
 
-static int set_up(struct fleet *f, const void *ctx, struct err *e)
+int kubernetes_set_up(struct fleet *f, const void *ctx, struct err *e)
 {
     return fleet_retry(f, START_WAIT_S, create_objects, NULL, e);
 }
 
-static int wait_until_ready(struct fleet *f, const void *ctx, struct err *e)
+int kubernetes_await_node(struct fleet *f, const void *ctx, struct err *e)
 {
     return fleet_retry(f, START_WAIT_S, check_ready, NULL, e);
-}
-
-void kubernetes_plan(struct plan *p, bool first_server)
-{
-    if (!settings_have_kubernetes(&p->fleet->roster.settings))
-        return;
-    if (first_server)
-        plan_add(p, set_up, NULL, "give Kubernetes the fleet's roles, and this server's Node");
-    plan_add(p, wait_until_ready, NULL, "wait until this machine's Node is ready");
 }

@@ -5,29 +5,101 @@
 #include "fleet/kubernetes.h"
 #include "fleet/registry.h"
 #include "fleet/client/vault.h"
+#include "fleet/core/cluster.h"
+#include "fleet/status/report.h"
 
 #define STEP_DOWN_WAIT_S 5 /* vault gives its requests two seconds to end. */
 
-static int check_unsealed(struct fleet *f, struct err *e)
+static int read_cluster(struct fleet *f, struct cluster *ret, struct err *e)
+{
+    *ret = (struct cluster){&f->a, &f->roster, &f->self, f->stage};
+    return registry_refresh(f, &ret->etcd, e);
+}
+
+static int read_seal(struct fleet *f, bool *ret_sealed, struct err *e)
 {
     const int state = vault_state(f, NULL, e);
 
-    if (state < 0 || state == VAULT_UNSEALED)
-        return MIN(state, 0);
-    return err_say(e, ERR_SEALED, "vault on %s is sealed: type 'stead unseal' on a server",
-                   f->self.name);
+    *ret_sealed = state != VAULT_UNSEALED;
+    return MIN(state, 0);
 }
 
-int membership_check_new(struct fleet *f, const struct machine *m, struct err *e)
+/* This takes over a second for each server that is down, so only decisions about servers have it.
+ */
+static int probe_servers(struct fleet *f, struct cluster *c, struct err *e)
+{
+    etcd_probe_members(f, &c->etcd);
+    return f->roster.settings.storage == STORAGE_RAFT && !c->sealed
+               ? vault_raft_members(f, &c->vault, e)
+               : 0;
+}
+
+static int plan_admission(struct fleet *f, struct machine *m, struct change *ret, struct err *e)
 {
     const int64_t judged_by = f->roster.settings.trust.serial;
-    int r = check_unsealed(f, e) ?: registry_refresh(f, NULL, e);
+    struct cluster c = {&f->a, &f->roster, &f->self};
+    int r = read_seal(f, &c.sealed, e);
 
+    /* With a sealed vault, the certificate for etcd may have expired, which would hide the cause.
+     */
+    r = r ?: c.sealed ? 0 : read_cluster(f, &c, e);
     if (r == 0 && f->roster.settings.trust.serial != judged_by)
         return err_say(e, ERR_UNAVAILABLE, "the fleet's policy has changed meanwhile");
     if (r == 0 && settings_have_kubernetes(&f->roster.settings))
         r = kubernetes_check_address(m->address, e);
-    return r ?: roster_check_new(&f->roster, m, e);
+    return r ?: cluster_plan_admission(&c, m, ret, e);
+}
+
+static int plan_removal(struct fleet *f, const char *name, struct change *ret, struct err *e)
+{
+    struct cluster c;
+    int r = read_cluster(f, &c, e);
+    const struct machine *m = roster_find_name(&f->roster, name);
+
+    if (r == 0 && m)
+        r = read_seal(f, &c.sealed, e) ?: m->role == ROLE_SERVER ? probe_servers(f, &c, e) : 0;
+    return r ?: cluster_plan_removal(&c, name, ret, e);
+}
+
+struct work {
+    struct change change;
+    const char *cert; /* Of a machine that is admitted. */
+};
+
+static int add_record(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    m->sealed = m->role == ROLE_SERVER;
+    return registry_add_machine(f, m, e);
+}
+
+static int grant_etcd(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    return access_grant_etcd(f, m, e);
+}
+
+static int grant_vault(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    return registry_check_not_replaced(f, m, e) ?: access_grant_vault(f, m, w->cert, e);
+}
+
+static int add_node(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    return kubernetes_add_node(f, m, e);
+}
+
+static int add_learner(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    struct members members = {0};
+    const int r = etcd_members(f, &members, e);
+
+    return r < 0 || members_find(&members, etcd_peer_url(f, m)) ? r : etcd_add_learner(f, m, e);
+}
+
+static int revoke_all(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    const int r = access_revoke(f, m, e) ?: registry_check_not_replaced(f, m, e);
+
+    return r ?: kubernetes_remove_node(f, m, e);
 }
 
 static const char *initial_cluster(struct fleet *f, const struct members *members)
@@ -44,121 +116,50 @@ static const char *initial_cluster(struct fleet *f, const struct members *member
     return list;
 }
 
-static int revoke_all(struct fleet *f, const struct machine *m, struct err *e)
+/* A removal that begins after the roster was read comes later than all grants. */
+static int confirm_admission(struct fleet *f, struct machine *m, const struct work *w,
+                             struct err *e)
 {
-    const int r = access_revoke(f, m, e) ?: registry_check_not_replaced(f, m, e);
+    struct cluster c;
+    int r = read_cluster(f, &c, e);
 
-    return r ?: kubernetes_remove_node(f, m, e);
-}
-
-/* A removal on another server may have overtaken an admission, whose grants would then outlast it.
- * One that begins after the roster was read comes later than all grants. */
-static int check_still_admitted(struct fleet *f, const struct machine *m,
-                                const struct members *members, struct err *e)
-{
+    if (r < 0)
+        return r;
     const struct machine *now = roster_find_key(&f->roster, m->key);
-    const struct member *member = members_find(members, etcd_peer_url(f, m));
-    int r = 0;
-
-    if (now && !now->removing)
+    const struct member *member = cluster_member(&c, m);
+    if (now && !now->removing) {
+        f->initial_cluster = m->role == ROLE_SERVER ? initial_cluster(f, &c.etcd) : NULL;
         return 0;
-    if (member && !member->voter && m->role == ROLE_SERVER)
+    }
+    if (member && !member->voter)
         r = etcd_remove_member(f, member->id, e);
-    r = r ?: revoke_all(f, m, e);
+    /* A voter keeps its rights until the removal has checked the quorum, and revokes them itself.
+     */
+    r = r ?: now && member && member->voter ? 0 : revoke_all(f, m, w, e);
     if (r < 0 && r != ERR_NOT_FOUND)
         return r;
     return err_say(e, ERR_IN_USE, "the machine %s is being removed", m->name);
 }
 
-int membership_admit(struct fleet *f, struct machine *m, const char *cert, struct err *e)
+static int mark_record(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
 {
-    struct members members = {0};
-    int r = membership_check_new(f, m, e);
+    m->removing = true;
+    const int r = w->change.staying ? registry_put_machine_if(f, m, w->change.staying, e)
+                                    : registry_put_machine(f, m, e);
 
-    m->sealed = m->role == ROLE_SERVER;
-    r = r == 0 ? registry_add_machine(f, m, e) : MIN(r, 0);
-    r = r ?: access_grant_etcd(f, m, e) ?: registry_check_not_replaced(f, m, e);
-    r = r ?: access_grant_vault(f, m, cert, e);
-    r = r ?: kubernetes_add_node(f, m, e);
-    if (r == 0 && m->role == ROLE_SERVER) {
-        r = etcd_members(f, &members, e);
-        if (r == 0 && !members_find(&members, etcd_peer_url(f, m)))
-            r = etcd_add_learner(f, m, e);
-    }
-    r = r ?: registry_refresh(f, &members, e) ?: check_still_admitted(f, m, &members, e);
-    if (r == 0 && m->role == ROLE_SERVER)
-        f->initial_cluster = initial_cluster(f, &members);
-    return r;
+    if (r != ERR_NO_SPACE || m->role != ROLE_WORKER)
+        return r;
+    /* This worker may be the one that fills etcd, and would do so again. */
+    return access_revoke_etcd(f, m, e)
+               ?: err_say(e, ERR_CONFIG,
+                          "etcd is full, so %s has only lost its users in etcd: make room, and "
+                          "type 'stead etcdctl alarm disarm'",
+                          m->name);
 }
 
-/* What the removal of a machine involves. */
-struct removal {
-    struct machine *machine;
-    const struct machine *staying; /* This server, if the removal of another has yet to begin. */
-    struct members members;
-    struct member *member;    /* NULL for a worker, and once it has been removed. */
-    struct member *successor; /* The learner that takes over from the only voter, or NULL. */
-    bool has_raft_node;       /* In vault. */
-};
-
-/* A vault with Raft storage has a quorum of its own. A new node votes after ten seconds. */
-static int check_vault_without(struct fleet *f, const struct machine *m, struct removal *ret,
-                               struct err *e)
+static int decide_again(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
 {
-    struct members nodes = {0};
-    int r = check_unsealed(f, e);
-
-    if (r < 0 || m->role != ROLE_SERVER || f->roster.settings.storage != STORAGE_RAFT)
-        return r;
-    r = vault_raft_members(f, &nodes, e);
-    const struct member *node = members_find(&nodes, m->name);
-    ret->has_raft_node = node;
-    if (r < 0 || !node || quorum_check_removal(&nodes, node, e) == 0)
-        return r;
-    for (size_t i = 0; i < nodes.n; i++)
-        if (nodes.v[i].up && !nodes.v[i].voter)
-            return err_say(e, ERR_UNAVAILABLE, "vault on %s does not vote yet", nodes.v[i].name);
-    return err_wrap(e, ERR_CONFIG, "vault");
-}
-
-static int prepare_removal(struct fleet *f, const char *name, struct removal *ret, struct err *e)
-{
-    *ret = (struct removal){0};
-    const int r = registry_refresh(f, &ret->members, e);
-
-    if (r < 0)
-        return r;
-    ret->machine = roster_find_name(&f->roster, name);
-    if (!ret->machine)
-        return err_say(e, ERR_NOT_FOUND, "the fleet has no machine %s", name);
-    /* Servers that leave at the same time must not all remove each other. */
-    if (ret->machine->role == ROLE_SERVER && !ret->machine->removing) {
-        ret->staying = roster_find_key(&f->roster, f->self.key);
-        if (!ret->staying || ret->staying->removing)
-            return err_say(e, ERR_IN_USE,
-                           "%s is being removed itself, so it removes no other server",
-                           f->self.name);
-    }
-    if (ret->machine->role == ROLE_SERVER)
-        ret->member = members_find(&ret->members, etcd_peer_url(f, ret->machine));
-    if (!ret->member || !ret->member->voter)
-        return check_vault_without(f, ret->machine, ret, e);
-    etcd_probe_members(f, &ret->members);
-    for (size_t i = 0; i < ret->members.n && quorum_count_voters(&ret->members) == 1; i++)
-        if (!ret->members.v[i].voter && ret->members.v[i].up) {
-            ret->successor = &ret->members.v[i];
-            ret->successor->voter = true;
-        }
-    if (quorum_check_removal(&ret->members, ret->member, e) < 0)
-        return ERR_CONFIG;
-    return check_vault_without(f, ret->machine, ret, e);
-}
-
-int membership_check_removal(struct fleet *f, const char *name, struct err *e)
-{
-    struct removal removal;
-
-    return prepare_removal(f, name, &removal, e);
+    return membership_remove(f, m, e);
 }
 
 static bool is_known_as_active(struct fleet *f, const struct machine *m)
@@ -178,72 +179,140 @@ static int check_stepped_down(struct fleet *f, void *machine, struct err *e)
 /* A vault that has lost its user in etcd cannot release its lock there, and no other would become
  * active until the lock has expired. This only shortens a pause, so the removal goes on whatever
  * that vault does. */
-static void step_down_vault(struct fleet *f, struct machine *m)
+static int step_down_vault(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
 {
-    struct err e = {0};
+    if (is_known_as_active(f, m) && vault_call(f, "PUT", "sys/step-down", NULL, NULL, e) == 0)
+        (void)fleet_retry(f, STEP_DOWN_WAIT_S, check_stepped_down, m, e);
+    return 0;
+}
 
-    if (m->role == ROLE_SERVER && f->roster.settings.storage == STORAGE_ETCD &&
-        is_known_as_active(f, m) && vault_call(f, "PUT", "sys/step-down", NULL, NULL, &e) == 0)
-        (void)fleet_retry(f, STEP_DOWN_WAIT_S, check_stepped_down, m, &e);
+static int promote_successor(struct fleet *f, struct machine *m, const struct work *w,
+                             struct err *e)
+{
+    return etcd_promote(f, w->change.successor->id, e) ?: registry_refresh(f, NULL, e);
+}
+
+static int remove_vault_node(struct fleet *f, struct machine *m, const struct work *w,
+                             struct err *e)
+{
+    return registry_check_not_replaced(f, m, e)
+               ?: vault_call(f, "POST", "sys/storage/raft/remove-peer",
+                             text_object(&f->a, "server_id", m->name, NULL), NULL, e);
+}
+
+static int remove_member(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    return etcd_remove_member(f, w->change.member->id, e);
+}
+
+static int release_keys(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    return registry_release_subnets(f, m, e);
+}
+
+static int delete_record(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
+{
+    return registry_delete_machine(f, m, e) ?: registry_refresh(f, NULL, e);
+}
+
+static int (*const handlers[STEP_COUNT])(struct fleet *f, struct machine *m, const struct work *w,
+                                         struct err *e) = {
+    [STEP_ADD_RECORD] = add_record,
+    [STEP_GRANT_ETCD] = grant_etcd,
+    [STEP_GRANT_VAULT] = grant_vault,
+    [STEP_ADD_NODE] = add_node,
+    [STEP_ADD_LEARNER] = add_learner,
+    [STEP_CONFIRM_ADMISSION] = confirm_admission,
+    [STEP_MARK_RECORD] = mark_record,
+    [STEP_DECIDE_AGAIN] = decide_again,
+    [STEP_STEP_DOWN_VAULT] = step_down_vault,
+    [STEP_PROMOTE_SUCCESSOR] = promote_successor,
+    [STEP_REMOVE_VAULT_NODE] = remove_vault_node,
+    [STEP_REMOVE_MEMBER] = remove_member,
+    [STEP_REVOKE] = revoke_all,
+    [STEP_RELEASE_KEYS] = release_keys,
+    [STEP_DELETE_RECORD] = delete_record,
+};
+
+static int perform(struct fleet *f, const struct work *w, struct err *e)
+{
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < w->change.steps.n; i++)
+        r = handlers[w->change.steps.v[i]](f, w->change.machine, w, e);
+    return r;
+}
+
+int membership_check_new(struct fleet *f, struct machine *m, struct err *e)
+{
+    return plan_admission(f, m, &(struct change){0}, e);
+}
+
+int membership_admit(struct fleet *f, struct machine *m, const char *cert, struct err *e)
+{
+    struct work w = {.cert = cert};
+
+    return plan_admission(f, m, &w.change, e) ?: perform(f, &w, e);
+}
+
+int membership_check_removal(struct fleet *f, const char *name, struct err *e)
+{
+    return plan_removal(f, name, &(struct change){0}, e);
 }
 
 int membership_remove(struct fleet *f, const struct machine *which, struct err *e)
 {
-    const char *name = which->name;
-    struct removal removal;
-    int r = prepare_removal(f, name, &removal, e);
-    struct machine *m = removal.machine;
+    struct work w = {0};
+    const int r = plan_removal(f, which->name, &w.change, e);
 
-    assert(strcmp(name, f->self.name) != 0);
-    if (r < 0)
-        return r;
+    assert(strcmp(which->name, f->self.name) != 0);
     /* Another server has completed the removal, and a replacement has taken the name. */
-    if (strcmp(m->key, which->key) != 0)
-        return err_say(e, ERR_NOT_FOUND, "%s has been replaced meanwhile", name);
-    if (!m->removing) {
-        m->removing = true;
-        r = removal.staying ? registry_put_machine_if(f, m, removal.staying, e)
-                            : registry_put_machine(f, m, e);
-    }
-    /* This worker may be the one that fills etcd, and would do so again. */
-    if (r == ERR_NO_SPACE && m->role == ROLE_WORKER)
-        return access_revoke_etcd(f, m, e)
-                   ?: err_say(e, ERR_CONFIG,
-                              "etcd is full, so %s has only lost its users in etcd: make room, and "
-                              "type 'stead etcdctl alarm disarm'",
-                              name);
-    if (r == 0)
-        step_down_vault(f, m);
-    if (r == 0 && removal.successor)
-        r = etcd_promote(f, removal.successor->id, e) ?: registry_refresh(f, NULL, e);
-    if (r == 0 && removal.has_raft_node)
-        r = vault_call(f, "POST", "sys/storage/raft/remove-peer",
-                       text_object(&f->a, "server_id", name, NULL), NULL, e);
-    if (r == 0 && removal.member)
-        r = etcd_remove_member(f, removal.member->id, e);
-    r = r ?: revoke_all(f, m, e);
-    if (r == 0 && settings_have_service(&f->roster.settings, "flannel"))
-        r = registry_release_subnets(f, m, e);
-    return r ?: registry_delete_machine(f, m, e) ?: registry_refresh(f, NULL, e);
+    if (w.change.machine && strcmp(w.change.machine->key, which->key) != 0)
+        return err_say(e, ERR_NOT_FOUND, "%s has been replaced meanwhile", which->name);
+    return r ?: perform(f, &w, e);
 }
 
 int membership_promote(struct fleet *f, struct err *e)
 {
     for (;;) {
-        struct members members = {0};
-        int r = registry_refresh(f, &members, e);
+        struct cluster c;
+        int r = read_cluster(f, &c, e);
         if (r < 0)
             return r;
-        etcd_probe_members(f, &members);
-        /* A server on its way out must not be given a vote. */
-        roster_each_server (m, &f->roster) {
-            struct member *member = members_find(&members, etcd_peer_url(f, m));
-            if (member && m->removing)
-                member->up = false;
-        }
-        const struct member *next = quorum_next_voter(&members);
+        etcd_probe_members(f, &c.etcd);
+        const struct member *next = cluster_next_voter(&c);
         r = next ? etcd_promote(f, next->id, e) : 0;
         if (r < 0 || !next)
             return r;
     }
+}
+
+static struct server_state state_of(struct fleet *f, const struct report *r)
+{
+    const struct slice vault = json_get_str(r->json, "vault");
+
+    return (struct server_state){
+        r->machine,
+        .disk_full = (uint64_t)json_get_i64(r->json, "disk_free", INT64_MAX) < SPACE_MIN,
+        .vault_serves = !json_get_bool(r->json, "vault_fails", false) &&
+                        (slice_eq_str(vault, "active") || slice_eq_str(vault, "standby")),
+        .api_serves = r->json && kubernetes_check_api(f, r->machine, &(struct err){0}) == 0,
+    };
+}
+
+int membership_check_stop(struct fleet *f, struct err *e)
+{
+    struct cluster c;
+    size_t n = 0;
+
+    if (f->self.role == ROLE_WORKER)
+        return 0;
+    const int r = read_cluster(f, &c, e) ?: probe_servers(f, &c, e);
+    if (r < 0)
+        return r;
+    const struct report *reports = report_gather(f, ROLE_SERVER, &n);
+    cleanup_free struct server_state *servers = xcalloc(n, sizeof *servers);
+    for (size_t i = 0; i < n; i++)
+        servers[i] = state_of(f, &reports[i]);
+    return cluster_check_stop(&c, servers, n, e);
 }

@@ -27,6 +27,13 @@ lib_fleet = static_library('fleet_core',
   'fleet.c',
   'found.c',
   'guard.c',
+  'converge.c',
+  'join.c',
+  'leave.c',
+  'core/cluster.c',
+  'core/lifecycle.c',
+  'core/round.c',
+  'core/steps.c',
   'identity.c',
   'kubernetes.c',
   'kubernetes_api.c',
@@ -126,3 +133,6 @@ foreach name, dir : {
 }
   fuzz_targets += [['fleet', 'fleet_' + name, files(dir / 'fuzz_' + name + '.c'), dep_fleet]]
 endforeach
+if get_option('tests')
+  subdir('sim')
+endif

@@ -146,9 +146,6 @@ void service_plan(struct plan *p, const struct service *s)
     struct versions v;
     const bool readable = read_versions(p->fleet, s, &v, NULL) == 0;
 
-    /* A repair must not wait for etcd or vault. */
-    if (s->plan_before && p->fleet->stage != STAGE_MEMBER)
-        s->plan_before(p);
     if (s->path && s->unit)
         plan_add(p, set_up_step, s, "edit %s, and start %s%s", s->path, s->unit,
                  s->notice ? s->notice(p->fleet, v.original) : "");

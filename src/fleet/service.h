@@ -31,7 +31,6 @@ struct service {
     const char *files; /* What a plan calls them. */
     /* If set, it returns what a plan adds to the text of its step. */
     const char *(*notice)(struct fleet *f, const char *original);
-    void (*plan_before)(struct plan *p); /* Adds the steps that precede its first start, if set. */
 };
 
 /* In the order in which they start. It ends with a name of NULL. */

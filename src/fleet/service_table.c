@@ -6,7 +6,6 @@
 #include "fleet/kubernetes.h"
 #include "fleet/reboots.h"
 #include "fleet/standalone.h"
-#include "fleet/vulcand.h"
 
 #define TEXT(x)     #x
 #define URL(port)   "https://" LOOPBACK ":" TEXT(port)
@@ -251,7 +250,7 @@ const struct service services[] = {
      {53}, .optional = true},
     {"vulcand", "stead-vulcand", "stead-vulcand", SETTINGS("vulcand.env"), MERGE_ENV, vulcand_settings,
      (const char *const[]){"VULCAND_ETCD_PASSWORD", NULL},
-     {8181, 8182}, .reload_replaces = true, .optional = true, .servers_only = true, .plan_before = vulcand_plan},
+     {8181, 8182}, .reload_replaces = true, .optional = true, .servers_only = true},
     {"locksmith", "stead-locksmithd", "stead-locksmith", SETTINGS("locksmithd.env"), MERGE_ENV, locksmith_settings,
      (const char *const[]){"LOCKSMITHD_ETCD_USERNAME", "LOCKSMITHD_ETCD_PASSWORD", NULL},
      .optional = true, .write_files = reboots_hold, .notice = reboots_notice},

@@ -15,6 +15,7 @@
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
 #include "fleet/vulcand.h"
+#include "fleet/core/round.h"
 
 /* It names the process of vault that is left to the operator if it is sealed. */
 #define UNSEALED_FILE RUN_DIR "/unsealed"
@@ -45,30 +46,21 @@ static int unseal_from_peers(struct fleet *f, const char *process, struct err *e
     return 0;
 }
 
-/* A vault that was unsealed and is sealed again without a restart was sealed on purpose. */
 static int unseal(struct round *round, struct err *e)
 {
     struct fleet *f = round->f;
     const char *before = "", *after = "", *seen = "";
-
-    if (f->roster.settings.manual_unseal) {
-        const int state = vault_probe(f, e);
-        round->sealed = state != VAULT_UNSEALED;
-        if (state < 0 || !round->sealed)
-            return MIN(state, 0);
-        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
-    }
     int r = unit_show(f, VAULT_UNIT, "InvocationID", &before, e) ?: vault_probe(f, e);
+
     round->sealed = r != VAULT_UNSEALED;
     if (r < 0)
         return r;
     if (round->sealed) {
         r = fleet_read_file(f, UNSEALED_FILE, &seen, e);
         r = r < 0 && r != -ENOENT ? r : unit_show(f, VAULT_UNIT, "InvocationID", &after, e);
-        if (r == 0 && strcmp(seen, after) == 0)
-            r = err_say(e, ERR_SEALED, "vault has been sealed or rekeyed: type 'stead unseal'");
-        if (r == 0 && f->roster.settings.trust.required && !round->may_use_tpm)
-            r = err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
+        r = r
+                ?: round_check_unseal(&f->roster.settings, strcmp(seen, after) == 0,
+                                      round->may_use_tpm, e);
         r = r ?: unseal_from_peers(f, after, e);
         if (r < 0)
             return r;
@@ -82,8 +74,6 @@ int reconcile_unseal(struct fleet *f, struct err *e)
     return unseal(&(struct round){f, .may_use_tpm = true}, e);
 }
 
-/* It comes before the roster is refreshed, so that after a boot it notes the CAs that were on the
- * disk when the API server started. */
 static int follow_cas(struct round *round, struct err *e)
 {
     return kubernetes_follow_cas(round->f, e);
@@ -119,15 +109,16 @@ static int refresh_roster(struct round *round, struct err *e)
     return r;
 }
 
-/* A second vault counts as sealed, so that no agent sends clients to it. */
-static int guard(struct round *round, struct err *e)
+static int check_etcd(struct round *round, struct err *e)
 {
-    struct fleet *f = round->f;
-    int r = f->met_second_etcd ? guard_stop_second_etcd(f, e) : 0;
+    return round->f->met_second_etcd ? guard_stop_second_etcd(round->f, e) : 0;
+}
 
-    if (r == 0 && f->stage == STAGE_MEMBER && !round->sealed &&
-        f->roster.settings.storage == STORAGE_RAFT)
-        r = guard_check_vault(f, e);
+/* A second vault counts as sealed, so that no agent sends clients to it. */
+static int check_vault(struct round *round, struct err *e)
+{
+    const int r = guard_check_vault(round->f, e);
+
     round->sealed |= r == ERR_NOT_TRUSTED;
     return r;
 }
@@ -148,7 +139,7 @@ int reconcile_certificates(struct fleet *f, struct err *e)
 
 static int renew(struct round *round, struct err *e)
 {
-    return round->f->roster.settings.trust.required ? 0 : reconcile_certificates(round->f, e);
+    return reconcile_certificates(round->f, e);
 }
 
 /* The other machines send their requests only to vaults that are unsealed. */
@@ -156,8 +147,6 @@ static int publish_seal(struct round *round, struct err *e)
 {
     struct machine *own = roster_find_key(&round->f->roster, round->f->self.key);
 
-    if (!round->confirmed)
-        return 0;
     if (!own)
         return err_say(e, ERR_CONFIG, "this machine is no longer in the fleet");
     if (own->sealed == round->sealed || own->removing)
@@ -172,8 +161,6 @@ static int complete_removals(struct round *round, struct err *e)
     const struct roster listed = f->roster; /* Each removal replaces the roster. */
     int first = 0;
 
-    if (!round->confirmed || round->sealed)
-        return 0;
     roster_each (m, &listed) {
         struct err why = {0};
         if (!m->removing || strcmp(m->name, f->self.name) == 0)
@@ -181,8 +168,9 @@ static int complete_removals(struct round *round, struct err *e)
         const int r = membership_remove(f, m, &why);
         if (r < 0 && r != ERR_NOT_FOUND && first == 0)
             first = err_say(e, r, "remove %s: %s", m->name, why.msg);
-        /* The others would each wait for the same etcd or vault. */
-        if (fleet_is_transient(r))
+        /* The workers would each wait for the same etcd or vault. A server may only be waiting for
+         * its turn. */
+        if (fleet_is_transient(r) && m->role == ROLE_WORKER)
             break;
     }
     return first;
@@ -195,20 +183,22 @@ static int promote(struct round *round, struct err *e)
     /* Asking the members costs time, so it is done only if their responses can matter. */
     for (size_t i = 0; i < members->n; i++)
         members->v[i].up = true;
-    return round->confirmed && quorum_next_voter(members) ? membership_promote(round->f, e) : 0;
+    return quorum_next_voter(members) ? membership_promote(round->f, e) : 0;
 }
 
 static int roll_out(struct round *round, struct err *e)
 {
-    return round->confirmed ? rollout_step(round->f, e) : 0;
+    return rollout_step(round->f, e);
 }
 
-/* Until the machine is a member, its command does this. */
 static int share_seal_key(struct round *round, struct err *e)
 {
-    if (!round->confirmed || round->sealed || round->f->stage != STAGE_MEMBER)
-        return 0;
     return vulcand_share_key(round->f, e) ?: vulcand_check_own_key(round->f, e);
+}
+
+static int remove_ca_key(struct round *round, struct err *e)
+{
+    return fleet_remove_file(CA_KEY_FILE, e);
 }
 
 /* Release 0.3 grants whole prefixes when it founds or restores a fleet, and at no other time. So
@@ -217,32 +207,47 @@ static int narrow_rights(struct round *round, struct err *e)
 {
     int r = 0;
 
-    if (!round->confirmed || round->f->stage != STAGE_MEMBER)
-        return 0;
     for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
         if (right->read_only)
             r = etcd_narrow(round->f, right, e);
     return r;
 }
 
+static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
+    [STEP_UNSEAL] = unseal,
+    [STEP_FOLLOW_CAS] = follow_cas,
+    [STEP_READ_ROSTER] = refresh_roster,
+    [STEP_CHECK_ETCD] = check_etcd,
+    [STEP_CHECK_VAULT] = check_vault,
+    [STEP_MIRROR_POLICY] = mirror_policy,
+    [STEP_RENEW] = renew,
+    [STEP_PUBLISH_SEAL] = publish_seal,
+    [STEP_COMPLETE_REMOVALS] = complete_removals,
+    [STEP_PROMOTE] = promote,
+    [STEP_ADVANCE_UPDATE] = roll_out,
+    [STEP_SHARE_SEAL_KEY] = share_seal_key,
+    [STEP_REMOVE_CA_KEY] = remove_ca_key,
+    [STEP_NARROW_RIGHTS] = narrow_rights,
+};
+
+static unsigned conditions_of(const struct round *round)
+{
+    const struct fleet *f = round->f;
+
+    return steps_conditions(&f->roster.settings, f->self.role) |
+           (f->stage == STAGE_MEMBER ? IF_MEMBER : 0) | (round->confirmed ? IF_CONFIRMED : 0) |
+           (round->sealed ? 0 : IF_UNSEALED);
+}
+
 int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e)
 {
-    static const struct {
-        int (*run)(struct round *round, struct err *e);
-        bool servers_only;
-    } parts[] = {
-        {unseal, true},       {follow_cas, true},        {refresh_roster},
-        {guard, true},        {mirror_policy, true},     {renew},
-        {publish_seal, true}, {complete_removals, true}, {promote, true},
-        {roll_out, true},     {share_seal_key, true},    {narrow_rights, true},
-    };
     struct round round = {f};
     int first = 0;
 
-    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+    for (const struct rule *rule = round_rules; rule->step; rule++) {
         struct err why = {0};
-        const bool applies = !parts[i].servers_only || f->self.role == ROLE_SERVER;
-        const int r = applies ? parts[i].run(&round, &why) : 0;
+        const int r =
+            rule_applies(rule, conditions_of(&round)) ? handlers[rule->step](&round, &why) : 0;
         if (r < 0 && first == 0)
             first = err_say(e, r, "%s", why.msg);
     }

@@ -1,9 +1,5 @@
 /*
- * reconcile: one round of an agent's periodic work.
- *
- * Every machine refreshes its roster and renews its certificates. A server also unseals a vault
- * that has just started, promotes learners and completes removals. No part depends on another's
- * success.
+ * reconcile: performs one round of an agent's periodic work, by the rules of core/round.h.
  */
 #ifndef FLEET_RECONCILE_H
 #define FLEET_RECONCILE_H

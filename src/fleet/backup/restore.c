@@ -39,6 +39,13 @@ int restore_stop(struct fleet *f, const void *ctx, struct err *e)
                ?: unit_do(f, UNIT_STOP, service_find("etcd")->unit, UNIT_WAIT_S, e);
 }
 
+int restore_restart(struct fleet *f, const void *ctx, struct err *e)
+{
+    return restore_stop(f, ctx, e)
+               ?: service_set_up(f, service_find("etcd"), e)
+               ?: service_set_up(f, service_find("vault"), e);
+}
+
 /* Clients may have seen any revision of the lost fleet, or of an earlier restore of this backup. So
  * the new revision follows the clock, which has run ahead of all of them. */
 static int64_t revision_bump(int64_t revision)

@@ -23,6 +23,8 @@ struct restoring {
 plan_step restore_begin;
 /* Stops vault and etcd, which then forget the certificates that they have used. */
 plan_step restore_stop;
+/* Does that, and starts them again. */
+plan_step restore_restart;
 /* Makes the data directories that do not exist yet. */
 plan_step restore_data;
 /* Trusts only the temporary CA, and has it issue this machine's certificates. */

@@ -1,16 +1,14 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "fleet/backup/backup_timer.h"
 #include "fleet/cmd/command.h"
-#include "fleet/found.h"
 #include "fleet/client/host.h"
 #include "fleet/cmd/invite.h"
 #include "fleet/kubernetes.h"
-#include "fleet/status/report.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
 #include "net/ip.h"
+#include "fleet/converge.h"
 
 #define DEFAULT_CERT_TTL_S  (INT64_C(9) * 24 * 3600)
 #define DEFAULT_KEY_SHARES  5
@@ -202,39 +200,6 @@ static int prepare_again(struct fleet *f, const struct options *o, struct err *e
                                       : 0;
 }
 
-static void make_plan(struct plan *p, const struct founding *founding)
-{
-    const struct fleet *f = p->fleet;
-    const struct settings *s = &f->roster.settings;
-
-    if (f->stage == STAGE_NONE)
-        plan_add(p, found_begin, NULL, "make a certificate authority, and a key for %s at %s",
-                 f->self.name, f->self.address);
-    plan_add(p, found_certificates, NULL, "issue certificates to " PKI_DIR);
-    service_plan(p, service_find("etcd"));
-    plan_add(p, found_etcd, NULL, "give etcd its users and roles, and turn authentication on");
-    service_plan(p, service_find("client settings"));
-    service_plan(p, service_find("vault"));
-    plan_add(p, found_vault, founding, "unseal vault, and give it the certificate authority");
-    plan_detail(p, "A vault without data is initialized; for another, its unseal keys are asked.");
-    plan_detail(p, "It gets the mounts stead-pki/, stead/, auth/stead/ and, if absent, secret/.");
-    plan_add(p, found_registry, NULL, "write the fleet's keys below /stead/ in etcd");
-    if (settings_have_kubernetes(s))
-        plan_add(p, kubernetes_found, NULL, "make a certificate authority and keys for Kubernetes");
-    if (settings_have_service(s, "flannel")) {
-        plan_add(p, found_pod_network, NULL, "give flannel the network %s, unless it has one",
-                 s->pod_network);
-        plan_add(p, found_rkt_network, NULL, "write " RKT_NETWORK_FILE ", unless it exists");
-    }
-    for (const struct service *service = services; service->name; service++)
-        if (service_applies(f, service) &&
-            (service->optional || (service->unit && !service->servers_only)))
-            service_plan(p, service);
-    backup_timer_plan_start(p);
-    kubernetes_plan(p, true);
-    plan_add(p, report_until_healthy, NULL, "wait until this server is healthy");
-}
-
 /* The standalone etcd may have users, of whom only root can make the fleet's. */
 static void take_etcd_user(struct fleet *f)
 {
@@ -252,16 +217,12 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     const struct options *o = options;
     const unsigned shares = (unsigned)o->shares ?: DEFAULT_KEY_SHARES;
     const struct founding founding = {shares, (unsigned)o->threshold ?: shares / 2 + 1};
-    struct plan plan = {f};
-    int r = fleet_load(f, e);
+    const struct goal goal = {{STAGE_FOUNDING}, o->dry_run, .founding = &founding};
+    int r = converge_load(f, &goal, e);
 
     if (founding.threshold > founding.shares || (founding.threshold == 1 && founding.shares > 1))
         return err_say(e, ERR_USAGE, "--key-threshold is from 2 to --key-shares, or both are 1");
-    if (r == 0 &&
-        (f->stage == STAGE_JOINING || f->stage == STAGE_LEAVING || f->stage == STAGE_RESTORING))
-        return fleet_load_member(f, ROLE_WORKER, e);
     take_etcd_user(f);
-    r = r ?: host_check_member(f, e);
     r = r ?: f->stage == STAGE_NONE ? prepare_new(f, o, e) : prepare_again(f, o, e);
     if (r < 0)
         return r;
@@ -270,12 +231,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                role_names[f->self.role], f->self.name);
         return 0;
     }
-    make_plan(&plan, &founding);
-    if (o->dry_run) {
-        plan_show(&plan);
-        return 0;
-    }
-    return plan_run(&plan, e) ?: found_end(f, NULL, e) ?: invite_print_first(f, e);
+    return converge(f, &goal, e) ?: o->dry_run ? 0 : invite_print_first(f, e);
 }
 
 const struct command command_init = {

@@ -1,24 +1,11 @@
-#include <sys/mman.h>
 
-#include "base/file.h"
 #include "cli/ask.h"
-#include "fleet/client/api.h"
-#include "fleet/backup/backup_timer.h"
-#include "fleet/ca.h"
 #include "fleet/cmd/command.h"
-#include "fleet/found.h"
 #include "fleet/client/host.h"
 #include "fleet/kubernetes.h"
-#include "fleet/membership.h"
-#include "fleet/trust/prover.h"
-#include "fleet/status/report.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
-#include "fleet/core/token.h"
-#include "fleet/client/unit.h"
-
-#define HELLO_TIMEOUT_MS 10000
-#define CHECK_WAIT_S     30 /* The server may be busy with many other machines. */
+#include "fleet/converge.h"
 
 struct options {
     char *name, *address, *kubernetes;
@@ -36,19 +23,6 @@ static const struct opt table[] = {
 };
 /* clang-format on */
 
-struct joining {
-    struct token token;
-    const char *server;
-    bool attests; /* The token has no secret, or the server says that it requires a quote. */
-    int ca_fd;    /* A file in memory with the CA that the token pins. */
-};
-
-static void joining_deinit(struct joining *j)
-{
-    explicit_bzero(&j->token, sizeof j->token);
-    cleanup_close_p(&j->ca_fd);
-}
-
 static int take_token(char *argument, struct token *ret, struct err *e)
 {
     cleanup_free char *line = NULL;
@@ -60,142 +34,6 @@ static int take_token(char *argument, struct token *ret, struct err *e)
     /* This also takes it out of the list of processes. */
     explicit_bzero(text, strlen(text));
     return r;
-}
-
-/* Nothing of the response is trusted but the certificate whose key the token pins. */
-static int fetch_ca(struct fleet *f, struct joining *j, struct err *e)
-{
-    struct json *hello = NULL;
-
-    if (api_hello(f, j->server, HELLO_TIMEOUT_MS, &hello, e) < 0)
-        return err_say(e, ERR_CONFIG,
-                       "no server of a fleet responds: %s; check the address, and that port %d is "
-                       "open",
-                       e->msg, PORT_AGENT);
-    if (!slice_eq_str(json_get_str(hello, "role"), role_names[ROLE_SERVER]))
-        return err_say(e, ERR_CONFIG, "%s is a worker: give the address of a server", j->server);
-    const int64_t their_time_s = json_get_i64(hello, "time_s", 0), now_s = fleet_now_s();
-    if (their_time_s < now_s - CERT_BACKDATE_S / 2 || their_time_s > now_s + CERT_BACKDATE_S / 2)
-        return err_say(e, ERR_CONFIG,
-                       "the clocks of this machine and of %s differ by more than %d minutes: set "
-                       "them, as with 'timedatectl set-ntp true'",
-                       j->server, CERT_BACKDATE_S / 2 / 60);
-    j->attests = !*j->token.secret || json_get_bool(hello, "attestation", false);
-    cleanup_x509_chain STACK_OF(X509) *cas = x509_read_chain_pem(json_get_str(hello, "ca"));
-    for (int i = 0; i < sk_X509_num(cas); i++) {
-        const X509 *ca = sk_X509_value(cas, i);
-        if (strncmp(cert_fingerprint(f, ca), j->token.pin, TOKEN_PART_CHARS) != 0)
-            continue;
-        j->ca_fd = memfd_create("ca", MFD_CLOEXEC);
-        const int r = j->ca_fd < 0 ? -errno : file_write_fd(j->ca_fd, slice_str(cert_pem(f, ca)));
-        return r < 0 ? err_set(e, r, "keep the fleet's CA in memory") : 0;
-    }
-    return err_say(e, ERR_NOT_TRUSTED,
-                   "%s does not have the certificate authority that the token names, so the token "
-                   "was not sent; 'stead token' on a server prints a new line",
-                   j->server);
-}
-
-static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, struct err *e)
-{
-    const char *key_file = f->stage == STAGE_NONE ? NULL : MACHINE_FILE;
-    struct json *body = text_object(&f->a, "name", f->self.name, "address", f->self.address, "role",
-                                    role_names[f->self.role], NULL);
-    const struct https_request rq = {
-        .host = j->server,
-        .port = PORT_AGENT,
-        .tls = {.cert = key_file,
-                .key = key_file,
-                .trusted_ca = text_fmt(&f->a, "/proc/self/fd/%d", j->ca_fd),
-                .allowed_cn = AGENT_COMMON_NAME},
-        .method = "POST",
-        .path = "/v1/join",
-        .body = body,
-        .timeout_ms = API_TIMEOUT_MS};
-    struct json *response = NULL, *proof = text_object(&f->a, "type", "token", NULL);
-    struct roster roster = {0};
-    int r = j->attests ? prover_prove(f, &rq, "/v1/join/challenge", SUBJECT_JOIN, &proof, e) : 0;
-
-    if (r < 0)
-        return r;
-    if (*j->token.secret)
-        json_set_cstr(proof, "secret", json_cstr(&f->a, j->token.secret));
-    json_set_cstr(body, "proof", proof);
-    json_set_cstr(body, "dry_run", json_bool(&f->a, dry_run));
-    r = api_send(f, &rq, &response, e)
-            ?: roster_read(&f->a, json_get(response, "roster"), &roster, e);
-    if (r == ERR_PERMISSION_DENIED && j->attests)
-        return err_say(e, r, "%s: %s ('stead trust check' compares this machine with a policy)",
-                       j->server, e->msg);
-    if (r != 0)
-        return err_wrap(e, r == ERR_SEALED ? ERR_CONFIG : r, "%s", j->server);
-    if (f->stage != STAGE_NONE && strcmp(roster.settings.id, f->roster.settings.id) != 0)
-        return err_say(e, ERR_CONFIG, "this machine is in another fleet: type 'stead leave' first");
-    /* Its etcd may have the data of a member that no longer exists. */
-    if (roster_find_key(&f->roster, f->self.key) && !roster_find_key(&roster, f->self.key))
-        return err_say(e, ERR_CONFIG, "this machine was removed: type 'stead leave' first");
-    f->roster = roster;
-    f->etcd_limits = json_get(response, "etcd_limits");
-    const char *cluster = text_printable(&f->a, text_member(&f->a, response, "initial_cluster"));
-    f->initial_cluster = *cluster ? cluster : NULL;
-    return 0;
-}
-
-static int check_with_server(struct fleet *f, void *joining, struct err *e)
-{
-    return ask_to_join(f, joining, true, e);
-}
-
-static int begin(struct fleet *f, const void *ctx, struct err *e)
-{
-    const char *machine = NULL;
-    int r = cert_new_machine(f, &machine, e) ?: fleet_save_roster(f, e);
-
-    r = r ?: fleet_write_file(f, MACHINE_FILE, machine, 0600, NULL, e);
-    return r ?: fleet_set_stage(f, STAGE_JOINING, e);
-}
-
-static int be_admitted(struct fleet *f, const void *joining, struct err *e)
-{
-    return ask_to_join(f, joining, false, e) ?: fleet_save_roster(f, e);
-}
-
-static int get_certificates(struct fleet *f, const void *ctx, struct err *e)
-{
-    const int r = cert_renew(f, ca_sign_anywhere, e);
-
-    /* The other servers learn of a new machine within a round. */
-    return r == ERR_USER_NOT_FOUND ? ERR_UNAVAILABLE : MIN(r, 0);
-}
-
-/* etcd refuses to start if the members have changed since it was told of them, which they do when
- * another server joins at the same time. */
-static int start_etcd(struct fleet *f, const void *joining, struct err *e)
-{
-    const char *tried = f->initial_cluster ?: "";
-    const int r = service_set_up(f, service_find("etcd"), e);
-
-    if (r == ERR_CONFIG && be_admitted(f, joining, &(struct err){0}) == 0 &&
-        strcmp(tried, f->initial_cluster ?: "") != 0)
-        return ERR_UNAVAILABLE;
-    return r;
-}
-
-static int promote(struct fleet *f, const void *ctx, struct err *e)
-{
-    return membership_promote(f, e);
-}
-
-static int stop_unit(struct fleet *f, const void *unit, struct err *e)
-{
-    return unit_disable(f, unit, e);
-}
-
-static int examine(struct fleet *f, const struct service *s, struct err *e)
-{
-    const char *obstacle;
-
-    return strcmp(s->name, "etcd") == 0 ? standalone_etcd(f, &obstacle, e) : standalone_vault(f, e);
 }
 
 static int prepare_new(struct fleet *f, const struct options *o, const struct joining *j,
@@ -223,44 +61,13 @@ static int prepare_new(struct fleet *f, const struct options *o, const struct jo
 static int prepare_again(struct fleet *f, const struct options *o, const struct joining *j,
                          struct err *e)
 {
-    if (f->stage != STAGE_JOINING && f->stage != STAGE_MEMBER)
-        return fleet_load_member(f, ROLE_WORKER, e);
+
     if (j->token.role == f->self.role && strcmp(o->name ?: f->self.name, f->self.name) == 0 &&
         strcmp(o->address ?: f->self.address, f->self.address) == 0)
         return 0;
     return err_say(e, ERR_CONFIG,
                    "this machine is the %s %s at %s: to change that, type 'stead leave' first",
                    role_names[f->self.role], f->self.name, f->self.address);
-}
-
-static void make_plan(struct plan *p, const struct joining *j)
-{
-    struct fleet *f = p->fleet;
-    const bool server = f->self.role == ROLE_SERVER;
-
-    if (f->stage == STAGE_NONE)
-        plan_add(p, begin, NULL, "make a key for %s at %s", f->self.name, f->self.address);
-    plan_add(p, be_admitted, j, "have %s admit this machine as a %s", j->server,
-             role_names[f->self.role]);
-    plan_add(p, get_certificates, NULL, "fetch certificates to " PKI_DIR);
-    if (settings_have_service(&f->roster.settings, "flannel"))
-        plan_add(p, found_rkt_network, NULL, "write " RKT_NETWORK_FILE ", unless it exists");
-    for (const struct service *s = services; s->name; s++) {
-        if (service_applies(f, s))
-            service_plan(p, s);
-        else if (!s->optional && examine(f, s, &(struct err){0}) == STANDALONE_EMPTY)
-            plan_add(p, stop_unit, s->unit, "stop and disable %s, which has no data", s->unit);
-        if (server && strcmp(s->name, "etcd") == 0) {
-            p->steps[p->n - 1].run = start_etcd;
-            p->steps[p->n - 1].ctx = j;
-            plan_add(p, promote, NULL,
-                     "let the learners of etcd vote, if that makes three or five");
-        }
-    }
-    backup_timer_plan_start(p);
-    kubernetes_plan(p, false);
-    plan_add(p, report_until_healthy, NULL, "wait until this %s is healthy",
-             role_names[f->self.role]);
 }
 
 static void print_result(const struct fleet *f)
@@ -280,15 +87,15 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
     __attribute__((cleanup(joining_deinit))) struct joining j = {.ca_fd = -1};
-    struct plan plan = {f};
+    const struct goal goal = {{STAGE_JOINING}, o->dry_run, .joining = &j};
 
     /* It must not be looked up, or repeated in a message. */
     if (strncmp(args[0], "stead1-", strlen("stead1-")) == 0)
         return err_say(e, ERR_USAGE, "the server's address comes first, and then the token");
-    int r = take_token(args[1], &j.token, e) ?: fleet_load(f, e) ?: host_check_member(f, e);
-    r = r ?: host_resolve(f, args[0], &j.server, e) ?: fetch_ca(f, &j, e);
+    int r = take_token(args[1], &j.token, e) ?: converge_load(f, &goal, e);
+    r = r ?: host_resolve(f, args[0], &j.server, e) ?: join_fetch_ca(f, &j, e);
     r = r ?: f->stage == STAGE_NONE ? prepare_new(f, o, &j, e) : prepare_again(f, o, &j, e);
-    r = r ?: fleet_retry(f, CHECK_WAIT_S, check_with_server, &j, e);
+    r = r ?: join_check(f, &j, e);
     if (r < 0)
         return r;
     if (f->stage == STAGE_MEMBER) {
@@ -302,15 +109,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         if (r == 0 && f->self.role == ROLE_SERVER && strcmp(m->name, f->self.name) != 0)
             r = host_check_source(f, m->address, e);
     r = r ?: kubernetes_choose(f, o->kubernetes, e) ?: service_check_all(f, e);
-    if (r < 0)
-        return r;
-    make_plan(&plan, &j);
-    if (o->dry_run) {
-        plan_show(&plan);
-        return 0;
-    }
-    r = plan_run(&plan, e) ?: fleet_set_stage(f, STAGE_MEMBER, e);
-    if (r == 0)
+    r = r ?: converge(f, &goal, e);
+    if (r == 0 && !o->dry_run)
         print_result(f);
     return r;
 }

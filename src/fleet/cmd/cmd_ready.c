@@ -1,11 +1,8 @@
 #include "base/clock.h"
 #include "fleet/cmd/command.h"
-#include "fleet/client/etcd.h"
-#include "fleet/kubernetes.h"
-#include "fleet/registry.h"
 #include "fleet/status/report.h"
 #include "fleet/update/updater.h"
-#include "fleet/client/vault.h"
+#include "fleet/membership.h"
 
 struct options {
     uint64_t wait_ns;
@@ -19,69 +16,6 @@ static const struct opt table[] = {
              .help = "check instead that the fleet can do without this machine for a while"),
     OPT_END,
 };
-
-/* A member with a full disk still responds, but any write can stop it. */
-static int check_etcd_quorum(struct fleet *f, struct members *members, const struct report *reports,
-                             size_t n, struct err *e)
-{
-    const struct member *own = members_find(members, etcd_peer_url(f, &f->self));
-
-    if (!own)
-        return 0;
-    int r = quorum_check_stop(members, own, e);
-    for (const struct report *s = reports; r == 0 && s < reports + n; s++) {
-        struct member *m = members_find(members, etcd_peer_url(f, s->machine));
-        if (!m || (uint64_t)json_get_i64(s->json, "disk_free", INT64_MAX) >= SPACE_MIN)
-            continue;
-        m->up = false;
-        if (quorum_check_stop(members, own, e) < 0)
-            r = err_wrap(e, ERR_UNHEALTHY, "the disk of etcd on %s is full, or nearly so",
-                         s->machine->name);
-    }
-    return r;
-}
-
-static int check_other_vault_serves(struct fleet *f, const struct report *reports, size_t n,
-                                    struct err *e)
-{
-    for (size_t i = 0; i < n; i++) {
-        const struct slice state = json_get_str(reports[i].json, "vault");
-        if (strcmp(reports[i].machine->name, f->self.name) != 0 &&
-            !json_get_bool(reports[i].json, "vault_fails", false) &&
-            (slice_eq_str(state, "active") || slice_eq_str(state, "standby")))
-            return 0;
-    }
-    return err_say(e, ERR_UNHEALTHY, "no other server has an unsealed vault that can serve");
-}
-
-static int check_other_api_serves(struct fleet *f, struct err *e)
-{
-    roster_each_server (m, &f->roster)
-        if (strcmp(m->name, f->self.name) != 0 && kubernetes_check_api(f, m, e) == 0)
-            return 0;
-    return err_say(e, ERR_UNHEALTHY, "no other server has a ready kube-apiserver");
-}
-
-static int check_to_stop(struct fleet *f, struct err *e)
-{
-    struct members members = {0};
-    size_t n = 0;
-
-    if (f->self.role == ROLE_WORKER)
-        return 0;
-    int r = registry_refresh(f, &members, e);
-    if (r < 0)
-        return r;
-    etcd_probe_members(f, &members);
-    const struct report *reports = report_gather(f, ROLE_SERVER, &n);
-    r = check_etcd_quorum(f, &members, reports, n, e) ?: check_other_vault_serves(f, reports, n, e);
-    r = r ?: check_other_api_serves(f, e);
-    if (r < 0 || f->roster.settings.storage != STORAGE_RAFT)
-        return r;
-    r = vault_raft_members(f, &members, e);
-    const struct member *own = r == 0 ? members_find(&members, f->self.name) : NULL;
-    return own && quorum_check_stop(&members, own, e) < 0 ? err_wrap(e, ERR_UNHEALTHY, "vault") : r;
-}
 
 /* locksmithd keeps its lock throughout a trial, because that may end in another reboot. */
 static int check_no_trial(struct fleet *f, struct err *e)
@@ -102,7 +36,7 @@ static int attempt(struct fleet *unused, void *to_stop, struct err *e)
 
     fleet_init(&f);
     int r = fleet_load_member(&f, ROLE_WORKER, e);
-    r = r ?: *(bool *)to_stop ? check_to_stop(&f, e) : report_check_self(&f, e);
+    r = r ?: *(bool *)to_stop ? membership_check_stop(&f, e) : report_check_self(&f, e);
     return r ?: check_no_trial(&f, e);
 }
 

@@ -1,10 +1,8 @@
-#include "fleet/backup/backup_timer.h"
 #include "fleet/cmd/command.h"
 #include "fleet/guard.h"
-#include "fleet/client/host.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
-#include "fleet/client/unit.h"
+#include "fleet/converge.h"
 
 struct options {
     bool dry_run;
@@ -28,45 +26,27 @@ static int check_etcd_data(struct fleet *f, struct err *e)
                                 : ". If it is elsewhere, set data-dir in /etc/stead/etcd.yaml");
 }
 
-static int start_unit(struct fleet *f, const void *unit, struct err *e)
+static int check_settings(struct fleet *f, struct err *e)
 {
-    return unit_enable(f, unit, e);
-}
+    const int r = service_check_all(f, e);
 
-static int make_plan(struct plan *p, struct err *e)
-{
-    struct fleet *f = p->fleet;
-
-    for (const struct service *s = services; s->name; s++) {
-        if (!service_applies(f, s))
-            continue;
-        const int lost = service_lost_settings(f, s, e);
-        if (lost < 0 || (lost && s == service_find("etcd") && check_etcd_data(f, e) < 0))
-            return e->code;
-        if (lost)
-            service_plan(p, s);
-        else if (s->unit)
-            plan_add(p, start_unit, s->unit, "enable and start %s", s->unit);
-    }
-    backup_timer_plan_start(p);
-    return 0;
+    if (r < 0 || f->stage != STAGE_MEMBER || f->self.role != ROLE_SERVER)
+        return r;
+    const int lost = service_lost_settings(f, service_find("etcd"), e);
+    return lost > 0 ? check_etcd_data(f, e) : lost;
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
-    struct plan plan = {f};
-    int r = fleet_load_member(f, ROLE_WORKER, e) ?: host_check_address(f->self.address, e);
+    __attribute__((cleanup(joining_deinit))) struct joining j = {.ca_fd = -1};
+    const struct goal goal = {{STAGE_MEMBER}, o->dry_run, .joining = &j};
+    int r = converge_load(f, &goal, e);
 
-    r = r ?: service_check_all(f, e) ?: make_plan(&plan, e);
-    if (r < 0)
-        return r;
-    if (o->dry_run) {
-        plan_show(&plan);
-        return 0;
-    }
-    r = plan_run(&plan, e);
-    if (r == 0)
+    if (r == 0 && f->stage == STAGE_JOINING)
+        r = join_resume(f, &j, e);
+    r = r ?: check_settings(f, e) ?: converge(f, &goal, e);
+    if (r == 0 && !o->dry_run)
         printf("The services of %s run with the fleet's settings. 'stead status' shows whether "
                "anything else is needed.\n",
                f->self.name);
@@ -77,7 +57,8 @@ const struct command command_repair = {
     "repair",
     .help = "Writes the fleet's settings again into those files of this machine that have lost "
             "them, as after a purge or after dpkg has installed a package's version. It then "
-            "enables and starts all of the fleet's services here.\n\n"
+            "enables and starts all of the fleet's services here. It also finishes a join that was "
+            "interrupted after the machine was admitted.\n\n"
             "Files that have the fleet's settings are not changed. Put your own settings back "
             "first, above all those that name a directory.\n",
     COMMAND_OPTIONS(table, struct options),

@@ -3,17 +3,14 @@
 
 #include "base/clock.h"
 #include "fleet/client/api.h"
-#include "fleet/backup/backup_timer.h"
 #include "fleet/ca.h"
 #include "fleet/cmd/command.h"
-#include "fleet/found.h"
 #include "fleet/client/host.h"
 #include "fleet/cmd/invite.h"
 #include "fleet/kubernetes.h"
-#include "fleet/status/report.h"
-#include "fleet/backup/restore.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
+#include "fleet/converge.h"
 
 #define PROBE_MS         1500 /* It allows for one lost packet. */
 #define HELLO_TIMEOUT_MS 5000
@@ -142,13 +139,6 @@ static int prepare_new(struct fleet *f, const struct options *o, const struct ma
 static int prepare_again(struct fleet *f, const struct options *o, const struct manifest *m,
                          struct err *e)
 {
-    if (f->stage == STAGE_MEMBER)
-        return err_say(e, ERR_CONFIG,
-                       "this machine is the %s %s of a fleet, and a restore needs one that is in "
-                       "none: choose a blank machine, or type 'stead leave --local' first",
-                       role_names[f->self.role], f->self.name);
-    if (f->stage != STAGE_RESTORING)
-        return fleet_load_member(f, ROLE_WORKER, e);
     if (strstr(f->etcd_dir, directory_prefix(f, m)) &&
         strcmp(o->name ?: f->self.name, f->self.name) == 0 &&
         strcmp(o->address ?: f->self.address, f->self.address) == 0)
@@ -156,61 +146,6 @@ static int prepare_again(struct fleet *f, const struct options *o, const struct 
     return err_say(e, ERR_CONFIG,
                    "'stead restore' was typed with another backup, name or address before: type "
                    "that again, or undo it with 'stead leave'");
-}
-
-static void plan_first_phase(struct plan *p, const struct restoring *from)
-{
-    const struct fleet *f = p->fleet;
-
-    plan_add(p, restore_stop, from, "stop stead-vault and stead-etcd");
-    plan_add(p, restore_data, from, "unpack the backup to %s", f->etcd_dir);
-    if (f->roster.settings.storage == STORAGE_RAFT)
-        plan_detail(p, "vault's data goes to %s.", f->vault_dir);
-    plan_add(p, restore_temporary_certificates, from, "issue temporary certificates to " PKI_DIR);
-    service_plan(p, service_find("etcd"));
-    plan_add(p, restore_etcd_users, from, "give this machine its users in etcd");
-    service_plan(p, service_find("vault"));
-    plan_add(p, restore_unseal, from, "unseal vault with the keys of the backup");
-    plan_add(p, restore_vault_login, from, "let this machine log in to vault");
-    plan_detail(p, "The unseal keys make a root token for that, which is then revoked.");
-    plan_add(p, restore_certificates, from,
-             "get certificates from the fleet's own authority, and remove the temporary one");
-}
-
-static int restart(struct fleet *f, const void *ctx, struct err *e)
-{
-    return restore_stop(f, ctx, e)
-               ?: service_set_up(f, service_find("etcd"), e)
-               ?: service_set_up(f, service_find("vault"), e);
-}
-
-static void make_plan(struct plan *p, const struct restoring *from)
-{
-    struct fleet *f = p->fleet;
-    const char *old = "";
-
-    if (f->stage == STAGE_NONE)
-        plan_add(p, restore_begin, from,
-                 "make a temporary certificate authority, and a key for %s at %s", f->self.name,
-                 f->self.address);
-    if (f->stage == STAGE_NONE || access(CA_KEY_FILE, F_OK) == 0 || errno != ENOENT)
-        plan_first_phase(p, from);
-    plan_add(p, restart, from, "restart etcd and vault with the fleet's certificates");
-    plan_add(p, restore_unseal, from, "unseal vault again");
-    roster_each_server (m, &from->manifest.roster)
-        old = text_join(&f->a, old, ", ", m->name);
-    plan_add(p, restore_registry, from, "remove the old servers (%s) and all join tokens", old);
-    if (settings_have_service(&f->roster.settings, "flannel"))
-        plan_add(p, found_rkt_network, NULL, "write " RKT_NETWORK_FILE ", unless it exists");
-    for (const struct service *s = services; s->name; s++)
-        if (service_applies(f, s) && s != service_find("etcd") && s != service_find("vault"))
-            service_plan(p, s);
-    backup_timer_plan_start(p);
-    kubernetes_plan(p, true);
-    if (settings_have_kubernetes(&f->roster.settings))
-        plan_add(p, kubernetes_remove_old_nodes, &from->manifest.roster,
-                 "delete the Nodes of the machines that were removed");
-    plan_add(p, report_until_healthy, NULL, "wait until this server is healthy");
 }
 
 static int print_result(struct fleet *f, const struct manifest *m, struct err *e)
@@ -234,8 +169,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     const struct options *o = options;
     struct restoring from = {args[0], .shares = json_arr(&f->a)};
     const struct manifest *m = &from.manifest;
-    struct plan plan = {f};
-    int r = fleet_load(f, e) ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
+    const struct goal goal = {{STAGE_RESTORING}, o->dry_run, .restoring = &from};
+    int r = converge_load(f, &goal, e)
+                ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
 
     if (r < 0)
         return r;
@@ -247,14 +183,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     r = f->stage == STAGE_NONE ? prepare_new(f, o, m, e) : prepare_again(f, o, m, e);
     r = r ?: kubernetes_choose(f, o->kubernetes, e);
     r = r ?: service_check_all(f, e) ?: check_old_servers(f, o, &m->roster, e);
-    if (r < 0)
-        return r;
-    make_plan(&plan, &from);
-    if (o->dry_run) {
-        plan_show(&plan);
-        return 0;
-    }
-    return plan_run(&plan, e) ?: fleet_set_stage(f, STAGE_MEMBER, e) ?: print_result(f, m, e);
+    return r ?: converge(f, &goal, e) ?: o->dry_run ? 0 : print_result(f, m, e);
 }
 
 const struct command command_restore = {

@@ -2,6 +2,7 @@
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
 #include "fleet/client/vault.h"
+#include "fleet/core/cluster.h"
 
 #define START_WAIT_S  30 /* After a power cut, vault listens only once etcd has a quorum. */
 #define ACTIVE_WAIT_S 30
@@ -78,15 +79,20 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return err_say(e, ERR_CONFIG, "this server's vault has no data yet: type this on another");
     const struct report *reports = report_gather(f, ROLE_SERVER, &n);
     for (size_t i = 0; i < n; i++)
-        sealed += !reports[i].machine->removing && !is_unsealed(&reports[i]);
+        sealed += cluster_may_unseal(&f->self, reports[i].machine) && !is_unsealed(&reports[i]);
     if (sealed && !o->force && check_attested(f, e) < 0)
         return e->code;
     r = sealed ? vault_ask_shares(f, u.threshold, &u.shares, e) : 0;
     for (size_t i = 0; r == 0 && i < n; i++) {
         const struct machine *m = reports[i].machine;
-        /* It may have been stolen. */
-        if (m->removing)
+        if (!cluster_may_unseal(&f->self, m)) {
+            if (!is_unsealed(&reports[i]))
+                fprintf(stderr,
+                        "%s is being removed. If vault needs its vote for that, and you trust it, "
+                        "type 'stead unseal' there.\n",
+                        m->name);
             continue;
+        }
         const int result =
             is_unsealed(&reports[i]) ? VAULT_UNSEALED : unseal_one(f, m, u.shares, e);
         if (result == ERR_USAGE)

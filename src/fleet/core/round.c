@@ -1,0 +1,35 @@
+#include "fleet/core/round.h"
+
+#define SERVING (IF_SERVER | IF_CONFIRMED)
+
+/* clang-format off */
+const struct rule round_rules[] = {
+    {STEP_UNSEAL, IF_SERVER},
+    /* After a boot, this notes the CAs that were on the disk when the API server started. */
+    {STEP_FOLLOW_CAS, IF_SERVER | IF_KUBERNETES},
+    {STEP_READ_ROSTER},
+    {STEP_CHECK_ETCD, IF_SERVER},
+    {STEP_CHECK_VAULT, IF_SERVER | IF_MEMBER | IF_UNSEALED | IF_RAFT},
+    {STEP_MIRROR_POLICY, IF_SERVER},
+    /* With attestation, another task renews. */
+    {STEP_RENEW, .unless = IF_ATTESTED},
+    {STEP_PUBLISH_SEAL, SERVING},
+    {STEP_COMPLETE_REMOVALS, SERVING | IF_UNSEALED},
+    {STEP_PROMOTE, SERVING},
+    {STEP_ADVANCE_UPDATE, SERVING},
+    /* Until the machine is a member, its command does these. */
+    {STEP_SHARE_SEAL_KEY, SERVING | IF_MEMBER | IF_UNSEALED},
+    {STEP_REMOVE_CA_KEY, SERVING | IF_MEMBER},
+    {STEP_NARROW_RIGHTS, SERVING | IF_MEMBER},
+    {STEP_END},
+};
+/* clang-format on */
+
+int round_check_unseal(const struct settings *s, bool was_unsealed, bool may_use_tpm, struct err *e)
+{
+    if (was_unsealed && !s->manual_unseal)
+        return err_say(e, ERR_SEALED, "vault has been sealed or rekeyed: type 'stead unseal'");
+    if (s->manual_unseal || (s->trust.required && !may_use_tpm))
+        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal'");
+    return 0;
+}

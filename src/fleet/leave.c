@@ -1,0 +1,74 @@
+#include "fleet/leave.h"
+
+#include "fleet/backup/backup_timer.h"
+#include "fleet/ca.h"
+#include "fleet/client/api.h"
+#include "fleet/service.h"
+#include "fleet/vulcand.h"
+
+#define CHECK_WAIT_S 20 /* An election passes within this time, and a new vault gets its vote. */
+
+static int ask_servers(struct fleet *f, bool dry_run, struct err *e)
+{
+    struct json *body = text_object(&f->a, "name", f->self.name, NULL);
+
+    json_set_cstr(body, "dry_run", json_bool(&f->a, dry_run));
+    return api_call_servers(f, "/v1/leave", body, NULL, e);
+}
+
+static int check_with_servers(struct fleet *f, void *ctx, struct err *e)
+{
+    return ask_servers(f, true, e);
+}
+
+int leave_check(struct fleet *f, struct err *e)
+{
+    const struct machine *listed = roster_find_key(&f->roster, f->self.key);
+    const int r = fleet_retry(f, CHECK_WAIT_S, check_with_servers, NULL, e);
+
+    if (r == 0 || (listed && listed->role == ROLE_SERVER) || !fleet_is_transient(r))
+        return r;
+    return err_say(e, r, "%s; if the fleet is gone for good, type 'stead leave --local'", e->msg);
+}
+
+int leave_be_removed(struct fleet *f, const void *ctx, struct err *e)
+{
+    return ask_servers(f, false, e);
+}
+
+int leave_begin(struct fleet *f, const void *ctx, struct err *e)
+{
+    return fleet_set_stage(f, STAGE_LEAVING, e);
+}
+
+static int take_down(struct fleet *f, const void *service, struct err *e)
+{
+    return service_take_down(f, service, e);
+}
+
+int leave_forget(struct fleet *f, const void *ctx, struct err *e)
+{
+    const int r = fleet_remove_file(CA_KEY_FILE, e) ?: fleet_remove_file(BACKUP_RECORD_FILE, e);
+
+    return r ?: fleet_remove_file(SEAL_KEY_FILE, e) ?: cert_remove_all(f, e) ?: fleet_set_stage(f, STAGE_NONE, e);
+}
+
+void leave_plan_services(struct plan *p)
+{
+    const struct fleet *f = p->fleet;
+    size_t n = 0;
+
+    backup_timer_plan_stop(p);
+    while (services[n].name)
+        n++;
+    while (n--) {
+        const struct service *s = &services[n];
+        if (!service_applies(f, s))
+            continue;
+        if (s->unit && s->path)
+            plan_add(p, take_down, s, "disable %s, and undo the changes to %s", s->unit, s->path);
+        else
+            plan_add(p, take_down, s, "%s %s", s->unit ? "disable" : "undo the changes to",
+                     s->unit ?: s->path);
+    }
+}
