@@ -1,0 +1,329 @@
+/* The simulated operator, who plays a life's events, and mends the fleet as the manual says. */
+#include "fleet/sim/world.h"
+
+#define ROUND_TICKS 40 /* Each agent completes a round or two in this time. */
+#define HEAL_PASSES 40
+#define DAY_S       (24 * INT64_C(3600))
+
+/* Returns a server other than `except` on which a command can be typed, or NULL. */
+static struct host *pick_server(struct world *w, const struct host *except)
+{
+    const size_t first = rng_below(&w->rng, LIFE_SERVERS);
+
+    for (size_t i = 0; i < LIFE_SERVERS; i++) {
+        struct host *s = &w->hosts[(first + i) % LIFE_SERVERS];
+        if (s != except && s->on && s->files.stage == STAGE_MEMBER &&
+            s->files.role == ROLE_SERVER && w->data.records[s->i].key == s->files.key)
+            return s;
+    }
+    return NULL;
+}
+
+static int type(struct world *w, struct host *h, enum stage stage, int64_t kill_after)
+{
+    return command_begin(w, h, (struct wanted){stage}, ROLE_SERVER, kill_after);
+}
+
+static void init(struct world *w, struct host *h, int64_t n)
+{
+    (void)type(w, h, STAGE_FOUNDING, n);
+}
+
+static void join_server(struct world *w, struct host *h, int64_t n)
+{
+    if (pick_server(w, h))
+        (void)type(w, h, STAGE_JOINING, n);
+}
+
+static void join_worker(struct world *w, struct host *h, int64_t n)
+{
+    if (pick_server(w, h))
+        (void)command_begin(w, h, (struct wanted){STAGE_JOINING}, ROLE_WORKER, n);
+}
+
+static void leave(struct world *w, struct host *h, int64_t n)
+{
+    (void)type(w, h, STAGE_LEAVING, n);
+}
+
+static void repair(struct world *w, struct host *h, int64_t n)
+{
+    (void)type(w, h, STAGE_MEMBER, n);
+}
+
+static void remove_machine(struct world *w, struct host *h, int64_t n)
+{
+    struct host *server = pick_server(w, h);
+    struct job *job = server ? &server->memory.removal : NULL;
+
+    /* A command that is killed has only marked the record, and the agents have to do the rest. */
+    if (job && !job->target &&
+        job_begin_removal(w, server, job, h, w->data.records[h->i].key) == PENDING && n)
+        job->steps.n = 1;
+}
+
+static void wipe(struct world *w, struct host *h)
+{
+    host_power_off(w, h);
+    h->files = (struct files){0};
+    h->disk_empty = h->disk_full = false;
+    host_boot(w, h);
+}
+
+static void restore(struct world *w, struct host *unused, int64_t n)
+{
+    struct host *first = NULL;
+
+    if (!w->has_backup)
+        return;
+    world_each_seat(h, w)
+    {
+        if (!first && w->backup.records[h->i].role == ROLE_SERVER)
+            first = h;
+        if (h == first || h->files.role == ROLE_SERVER || h->memory.command.role == ROLE_SERVER)
+            wipe(w, h);
+    }
+    assert(first);
+    w->restored_key = w->last_key;
+    w->reboot_lock = NULL;
+    (void)type(w, first, STAGE_RESTORING, n);
+}
+
+static void upgrade(struct world *w, struct host *unused, int64_t n)
+{
+    struct host *server = pick_server(w, NULL);
+
+    if (server)
+        restart_upgrade(w, server);
+}
+
+static void backup(struct world *w, struct host *unused, int64_t n)
+{
+    const struct host *h = pick_server(w, NULL);
+
+    if (!h || !h->memory.etcd_up || model_read_etcd(w, h) < 0 ||
+        (w->life.storage == STORAGE_RAFT && model_use_vault(w, h) < 0))
+        return;
+    w->backup = w->data;
+    w->has_backup = true;
+}
+
+static void reboot(struct world *w, struct host *h, int64_t n)
+{
+    restart_reboot(w, h);
+}
+
+static void write_data(struct world *w, struct host *h, int64_t n)
+{
+    if (h->files.stage != STAGE_MEMBER || model_write_etcd(w, h) < 0)
+        return;
+    w->totals->writes++;
+    w->leader->files.writes = ++w->data.writes;
+    if (w->active && host_reaches(h, w->active))
+        w->active->files.secrets = ++w->data.secrets;
+    if (w->life.tls_host && h->files.role == ROLE_SERVER)
+        w->data.host_key = h->files.seal_key;
+}
+
+static void pass_time(struct world *w, struct host *h, int64_t n)
+{
+    for (; n > 0; n -= 2 * DAY_S) {
+        w->faults++; /* Certificates may expire. */
+        w->now_s += MIN(n, 2 * DAY_S);
+        sim_advance(w, ROUND_TICKS);
+    }
+}
+
+static void crash(struct world *w, struct host *h, int64_t n)
+{
+    host_power_off(w, h);
+}
+
+static void boot(struct world *w, struct host *h, int64_t n)
+{
+    host_boot(w, h);
+}
+
+static void set_disk_empty(struct world *w, struct host *h, bool empty)
+{
+    w->faults++;
+    host_power_off(w, h);
+    h->disk_empty = empty;
+    host_boot(w, h);
+}
+
+/* An unfinished founding has no data that anybody relies on. */
+static void empty_disk(struct world *w, struct host *h, int64_t n)
+{
+    if (h->files.etcd_id && h->files.stage != STAGE_FOUNDING)
+        set_disk_empty(w, h, true);
+}
+
+static void full_disk(struct world *w, struct host *h, int64_t n)
+{
+    h->disk_full = true;
+}
+
+static void partition(struct world *w, struct host *h, int64_t n)
+{
+    h->partitioned = true;
+}
+
+static void wrong_clock(struct world *w, struct host *h, int64_t n)
+{
+    h->skew_s = n;
+}
+
+static void clone_disk(struct world *w, struct host *h, int64_t n)
+{
+    command_try_clone(w, h);
+}
+
+static void check(struct world *w, struct host *unused, int64_t n)
+{
+    struct host *server = pick_server(w, NULL);
+
+    if (server)
+        (void)check_status(w, server);
+}
+
+static void leave_alone(struct world *w, struct host *h)
+{
+    if (command_begin(w, h, (struct wanted){STAGE_LEAVING, .local = true}, 0, 0) < 0)
+        (void)command_begin(w, h, (struct wanted){STAGE_LEAVING, .end_fleet = true}, 0, 0);
+}
+
+/* Whether none of the servers that the machine knows is one any more, so that it has to join anew.
+ */
+static bool is_stranded(const struct world *w, const struct host *h)
+{
+    world_each_seat(s, w) if (h->files.servers >> s->i & 1 &&
+                              w->data.records[s->i].role == ROLE_SERVER &&
+                              (s != h || w->data.etcd[h->i].voter)) return false;
+    return true;
+}
+
+static bool has_rights(const struct world *w, const struct host *h)
+{
+    return w->data.users[h->files.key] && w->data.logins[h->i] == h->files.key;
+}
+
+/* Types what the machine needs. Returns whether it needed nothing. */
+static bool mend(struct world *w, struct host *h, unsigned pass)
+{
+    const struct record *record = &w->data.records[h->i];
+    const enum stage stage = h->files.stage;
+
+    if (h->memory.command.id || h->memory.request.target || h->memory.removal.target)
+        return false;
+    if (h->disk_empty && stage == STAGE_MEMBER && pass < 2)
+        leave(w, h, 0);
+    else if (h->disk_empty)
+        set_disk_empty(w, h, false);
+    /* The certificates of a restore may have expired before it is typed again. */
+    else if (stage == STAGE_RESTORING && pass > HEAL_PASSES / 4 &&
+             !cert_is_valid(h->files.certs[CERT_CLIENT], w->now_s))
+        leave(w, h, 0);
+    else if (stage == STAGE_FOUNDING || stage == STAGE_RESTORING || stage == STAGE_LEAVING)
+        (void)type(w, h, stage, 0);
+    else if (!pick_server(w, NULL))
+        return false;
+    else if (stage != STAGE_NONE && (record->key != h->files.key || is_stranded(w, h)))
+        leave_alone(w, h);
+    /* A backup from the middle of its admission has its record without its rights. */
+    else if (stage == STAGE_MEMBER && h->files.key <= w->restored_key && !has_rights(w, h))
+        leave(w, h, 0);
+    else if (stage == STAGE_JOINING)
+        (void)type(w, h, pass % 2 ? STAGE_MEMBER : STAGE_JOINING, 0);
+    else if (stage == STAGE_NONE && record->key && !record->removing)
+        remove_machine(w, h, 0);
+    else
+        return !record->removing && !h->files.ca_key;
+    return false;
+}
+
+static void unseal(struct world *w, const struct host *from)
+{
+    const struct machine self = world_machine(w, from, w->data.records[from->i]);
+
+    world_each_seat(h, w)
+    {
+        const struct machine m = world_machine(w, h, w->data.records[h->i]);
+        if (w->data.records[h->i].key == h->files.key && h->memory.running & UNIT_AGENT &&
+            cluster_may_unseal(&self, &m))
+            (void)model_unseal(w, h);
+    }
+}
+
+/* Returns whether no machine needed anything. */
+static bool mend_all(struct world *w, unsigned pass)
+{
+    bool done = true, has_server = false;
+
+    world_each(h, w)
+    {
+        arena_reset(&w->scratch);
+        done &= mend(w, h, pass);
+        has_server |= h->files.role == ROLE_SERVER || h->memory.command.id;
+    }
+    if (!has_server)
+        (w->founded ? restore : init)(w, w->hosts, 0);
+    /* Servers have to unseal each other, so the keys are typed only if none can. */
+    const struct host *from = pick_server(w, NULL);
+    if (from && (!w->active || w->life.manual_unseal || model_read_etcd(w, w->active) < 0))
+        unseal(w, from);
+    return done;
+}
+
+static void heal(struct world *w, struct host *unused, int64_t n)
+{
+    const char *problem = NULL;
+
+    world_each(h, w)
+    {
+        h->partitioned = h->disk_full = false;
+        h->skew_s = 0;
+        host_boot(w, h);
+    }
+    for (unsigned pass = 0; pass < HEAL_PASSES + w->life.machines; pass++) {
+        sim_advance(w, ROUND_TICKS);
+        problem = mend_all(w, pass) ? check_status(w, pick_server(w, NULL))
+                                    : "a command or a removal never finishes";
+        if (problem)
+            continue;
+        w->reboot_lock = NULL;
+        check_leftovers(w);
+        return;
+    }
+    sim_fail(w, "the fleet does not recover: %s", problem);
+}
+
+void operator_play(struct world *w, const struct event *event)
+{
+    static void (*const handlers[ACTION_COUNT])(struct world *w, struct host *h, int64_t n) = {
+        [ACTION_INIT] = init,
+        [ACTION_JOIN_SERVER] = join_server,
+        [ACTION_JOIN_WORKER] = join_worker,
+        [ACTION_LEAVE] = leave,
+        [ACTION_REPAIR] = repair,
+        [ACTION_REMOVE] = remove_machine,
+        [ACTION_RESTORE] = restore,
+        [ACTION_UPGRADE] = upgrade,
+        [ACTION_BACKUP] = backup,
+        [ACTION_REBOOT] = reboot,
+        [ACTION_WRITE] = write_data,
+        [ACTION_WAIT] = pass_time,
+        [ACTION_CRASH] = crash,
+        [ACTION_BOOT] = boot,
+        [ACTION_EMPTY_DISK] = empty_disk,
+        [ACTION_FULL_DISK] = full_disk,
+        [ACTION_PARTITION] = partition,
+        [ACTION_WRONG_CLOCK] = wrong_clock,
+        [ACTION_CLONE] = clone_disk,
+        [ACTION_HEAL] = heal,
+        [ACTION_CHECK] = check,
+    };
+
+    w->faults += event->action >= ACTION_CRASH && event->action <= ACTION_HEAL;
+    handlers[event->action](w, &w->hosts[event->machine], event->number);
+}
