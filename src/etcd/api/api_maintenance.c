@@ -7,6 +7,7 @@
 #include "etcd/server/server.h"
 #include "etcd/server/server_metrics.h"
 #include "etcd/store/mvcc_view.h"
+#include "wire/etcd_owners.h"
 #include "wire/pb/pb.h"
 #include "wire/pb/status_overhead.h"
 
@@ -56,12 +57,13 @@ static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg,
     resp.dbsize = (int64_t)server_store_bytes(s);
     resp.dbsizeinuse = (int64_t)MIN(db_size_in_use(server_db(s)), server_store_bytes(s));
     resp.dbsizequota = (int64_t)server_quota_bytes(s);
-    uint8_t overhead[PB_VARINT_MAX];
+    uint8_t overhead[PB_VARINT_MAX], yes = 1;
     const uint8_t *end = pb_write_varint(overhead, db_format_overhead(server_db(s)));
-    ProtobufCMessageUnknownField own = {STATUS_OVERHEAD_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT,
-                                        (size_t)(end - overhead), overhead};
-    resp.base.unknown_fields = &own;
-    resp.base.n_unknown_fields = 1;
+    ProtobufCMessageUnknownField own[] = {
+        {STATUS_OVERHEAD_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT, (size_t)(end - overhead), overhead},
+        {OWNERS_STATUS_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT, 1, &yes}};
+    resp.base.unknown_fields = own;
+    resp.base.n_unknown_fields = ARRAY_LEN(own);
     resp.leader = st.leader;
     resp.raftindex = st.commit;
     resp.raftterm = st.term;

@@ -213,6 +213,10 @@ static int prepare_v3(const struct admit_ctx *x, const struct admit_request *q, 
     int r = row->check ? row->check(x, q, &a->cost) : 0;
     if (r < 0)
         return r;
+    /* An owner's record takes no more room than is counted for its key. */
+    const struct owner owner = owner_of_user(x->auth, q->who.name);
+    if (owner.role)
+        a->cost.scratch_bytes += a->cost.data_bytes + (owner.confined ? a->cost.scratch_bytes : 0);
     if (!x->only_ours &&
         (r = utf8_valid(q->who.name) ? check_fields(q->msg) : ERR_NAME_NOT_UTF8) < 0)
         return r;

@@ -38,8 +38,16 @@ int apply_check_lease(struct apply_ctx *x, const Etcdserverpb__PutRequest *r)
 int apply_check_key(struct apply_ctx *x, const Etcdserverpb__PutRequest *r)
 {
     struct mvcc_kv kv;
+    const int e = owner_may_change(&x->owner, x->mvcc, pb_slice(r->key), SLICE_EMPTY);
 
+    if (e < 0)
+        return e;
     return r->ignore_value || r->ignore_lease ? mvcc_get(x->mvcc, pb_slice(r->key), 0, &kv) : 0;
+}
+
+int apply_check_delete(struct apply_ctx *x, const Etcdserverpb__DeleteRangeRequest *r)
+{
+    return owner_may_change(&x->owner, x->mvcc, pb_slice(r->key), pb_slice(r->range_end));
 }
 
 /* ignore_value and ignore_lease: what stands at the key now, copied, for writing moves it. */
@@ -74,6 +82,8 @@ int apply_put(struct apply_ctx *x, const Etcdserverpb__PutRequest *r, int64_t re
         e = keep_current(x, r, &value, &lease);
     if (e == 0)
         e = mvcc_put(x->mvcc, pb_slice(r->key), value, lease, r->prev_kv ? &prev : NULL);
+    if (e == 0)
+        e = owner_note_put(&x->owner, x->mvcc, pb_slice(r->key), lease);
     if (e < 0)
         return e;
     Etcdserverpb__PutResponse *out =
@@ -125,6 +135,8 @@ int apply_delete_range(struct apply_ctx *x, const Etcdserverpb__DeleteRangeReque
     int e = r->prev_kv ? delete_and_keep(x, r, &out->deleted, &prevs)
                        : mvcc_delete_range(x->mvcc, pb_slice(r->key), pb_slice(r->range_end),
                                            &out->deleted, NULL);
+    if (e == 0 && out->deleted)
+        e = owner_note_delete(&x->owner, x->mvcc, pb_slice(r->key), pb_slice(r->range_end));
     if (e < 0)
         return e;
     if (prevs && prev_list(x->arena, prevs, (size_t)out->deleted, &out->prev_kvs) == 0)
@@ -182,7 +194,7 @@ static int do_delete_range(struct apply_ctx *x, const Steadpb__RaftRequest *req,
                            ProtobufCMessage **ret)
 {
     Etcdserverpb__DeleteRangeResponse *out = NULL;
-    int e = check_delete_range(req->delete_range);
+    int e = check_delete_range(req->delete_range) ?: apply_check_delete(x, req->delete_range);
 
     if (e < 0)
         return e;
@@ -416,6 +428,7 @@ int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protobuf
         return ERR_UNIMPLEMENTED;
     if (!row->when_corrupt && alarm_stands(x->alarms, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
         return ERR_CORRUPT;
+    x->owner = apply_owner(x->auth, req);
     int r = auth_enabled(x->auth) ? apply_permitted(x, req) : 0;
     return r < 0 ? r : row->apply(x, req, ret);
 }

@@ -8,6 +8,7 @@
 #define ETCD_APPLY_H
 
 #include "etcd/apply/alarm.h"
+#include "etcd/apply/owner.h"
 #include "etcd/auth/tokens.h"
 #include "etcd/cluster/cluster.h"
 #include "etcd/lease/lease.h"
@@ -38,12 +39,15 @@ struct apply_ctx {
     bool answer_too_large; /* applied, but the response lacks pairs */
 
     size_t answer_used; /* apply's own */
+    struct owner owner; /* apply_request sets it from the request's user. */
 };
 
 /* Applies one request, if the user in its header may. 0 and a response in the arena (header:
  * revision only), or the code the client gets; a refused request leaves the store as it was.
  * ERR_DATA_DAMAGED: the store cannot go on. */
 int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, ProtobufCMessage **ret);
+/* Returns the owner in whose name the request writes. */
+struct owner apply_owner(const struct auth *a, const Steadpb__RaftRequest *req);
 /* Whether that kind of request is applied while a CORRUPT alarm stands. */
 bool apply_runs_when_corrupt(Steadpb__RaftRequest__RequestCase what);
 /* Whether applying it now would take longer than to write so many keys. Takes less than that, and

@@ -16,9 +16,14 @@ static struct auth_who who_of(const Steadpb__RaftRequest *req)
     return h ? (struct auth_who){pb_slice(h->username), h->auth_revision} : (struct auth_who){0};
 }
 
+struct owner apply_owner(const struct auth *a, const Steadpb__RaftRequest *req)
+{
+    return owner_of_user(a, who_of(req).name);
+}
+
 int apply_permitted(const struct apply_ctx *x, const Steadpb__RaftRequest *req)
 {
-    const struct rights rights = {x->auth, x->mvcc, who_of(req), .learns = true};
+    const struct rights rights = {x->auth, x->mvcc, who_of(req), .learns = true, .owner = x->owner};
     int r;
 
     switch (req->request_case) {

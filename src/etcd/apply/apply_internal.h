@@ -17,6 +17,7 @@ int apply_delete_range(struct apply_ctx *x, const Etcdserverpb__DeleteRangeReque
  * for its lease first, one in a transaction for its key: upstream's order. */
 int apply_check_lease(struct apply_ctx *x, const Etcdserverpb__PutRequest *r);
 int apply_check_key(struct apply_ctx *x, const Etcdserverpb__PutRequest *r);
+int apply_check_delete(struct apply_ctx *x, const Etcdserverpb__DeleteRangeRequest *r);
 int apply_txn(struct apply_ctx *x, const Etcdserverpb__TxnRequest *r, ProtobufCMessage **ret);
 
 void apply_write_end(struct apply_ctx *x);

@@ -198,9 +198,10 @@ static int check_write(struct needs *n, const Etcdserverpb__RequestOp *op)
 {
     if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT)
         return check_put_needs(n, op->request_put);
-    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
-        note_delete(n, op->request_delete_range);
-    return 0;
+    if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE)
+        return 0;
+    note_delete(n, op->request_delete_range);
+    return apply_check_delete(n->x, op->request_delete_range);
 }
 
 static int check_read(struct needs *n, const Etcdserverpb__RequestOp *op)

@@ -1,6 +1,7 @@
 #include "etcd/apply/rights.h"
 
 #include "base/map.h"
+#include "wire/etcd_owners.h"
 #include "wire/etcd_range.h"
 #include "wire/pb/pb.h"
 
@@ -22,8 +23,19 @@ static bool has_prefix(const struct rights *x, int64_t id, enum auth_right right
     if (!lease_prefixes_get(auth_lease_prefixes(x->auth), id, &first))
         return false;
     const struct slice prefix = slice_of(first.bytes, first.n);
-    return auth_may(x->auth, &x->who, right, prefix.n ? prefix : SLICE_LIT("\0"),
-                    etcd_prefix_end(prefix, end)) == 0;
+    const struct slice from = prefix.n ? prefix : SLICE_LIT("\0"),
+                       to = etcd_prefix_end(prefix, end);
+    return auth_may(x->auth, &x->who, right, from, to) == 0 &&
+           !owner_is_confined(&x->owner, from, to);
+}
+
+/* An owner's record shares the lease of its key, and needs no right of its own. */
+static int may_attached(const struct rights *x, enum auth_right right, struct slice key)
+{
+    if (slice_starts(key, SLICE_LIT(OWNERS_PREFIX)))
+        return 0;
+    return auth_may(x->auth, &x->who, right, key, SLICE_EMPTY)
+               ?: owner_may_change(&x->owner, x->mvcc, key, SLICE_EMPTY);
 }
 
 /* As rights_lease; 1 in the place of 0 if keys were read. */
@@ -40,7 +52,7 @@ static int walk_lease(const struct rights *x, int64_t id, enum auth_right right)
     if (r == 0 && n > FEW_KEYS && x->learns)
         lease_prefixes_learn(auth_lease_prefixes(x->auth), id, keys, n);
     for (size_t i = 0; i < n && r == 0; i++)
-        r = auth_may(x->auth, &x->who, right, keys[i], SLICE_EMPTY);
+        r = may_attached(x, right, keys[i]);
     arena_deinit(&a);
     return r < 0 ? r : n > 0;
 }

@@ -8,6 +8,7 @@
 #ifndef ETCD_RIGHTS_H
 #define ETCD_RIGHTS_H
 
+#include "etcd/apply/owner.h"
 #include "etcd/auth/auth.h"
 #include "etcd/store/mvcc.h"
 #include "rpc.pb-c.h"
@@ -16,7 +17,8 @@ struct rights {
     const struct auth *auth;
     struct mvcc *mvcc;
     struct auth_who who;
-    bool learns; /* the prefixes of leases: mvcc is the newest, and no other thread writes */
+    bool learns;        /* the prefixes of leases: mvcc is the newest, and no other thread writes */
+    struct owner owner; /* If set, it must also own the keys of a lease that it changes. */
 };
 
 int rights_range(const struct rights *x, const Etcdserverpb__RangeRequest *q);

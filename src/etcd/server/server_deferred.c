@@ -16,6 +16,9 @@
 
 bool server_may_tombstone(struct server *s, const Steadpb__RaftRequest *req)
 {
+    /* A range tombstone would leave the owner's records, which other members may delete. */
+    if (apply_owner(s->auth, req).confined)
+        return false;
     /* Those who wait for the whole history go first, or a row of deletes would starve them. */
     return list_empty(&s->checkpoint.waits) &&
            apply_may_tombstone(s->mvcc, req, s->machine->large_keys);

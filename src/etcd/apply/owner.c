@@ -1,0 +1,100 @@
+#include "etcd/apply/owner.h"
+
+#include "base/buf.h"
+#include "etcd/auth/spans.h"
+#include "wire/etcd_owners.h"
+#include "wire/pb/pb.h"
+
+#define GROUP_MAX 64 /* A certificate's common name is no longer (RFC 5280, appendix A.1). */
+
+struct owner owner_of_user(const struct auth *a, struct slice user)
+{
+    const uint8_t *dot = user.n ? memchr(user.p, '.', MIN(user.n, (size_t)GROUP_MAX)) : NULL;
+
+    if (!dot || !auth_enabled(a))
+        return (struct owner){0};
+    char name[sizeof OWNERS_ROLE_PREFIX + GROUP_MAX] = OWNERS_ROLE_PREFIX;
+    const size_t prefix = strlen(OWNERS_ROLE_PREFIX), group = (size_t)(dot - user.p);
+    memcpy(name + prefix, user.p, group);
+    const Authpb__Role *role = auth_role(a, slice_of(name, prefix + group));
+    if (!role)
+        return (struct owner){0};
+    return (struct owner){role, slice_skip(user, group + 1), !auth_has_role(a, user, AUTH_ROOT)};
+}
+
+static bool overlaps(const Authpb__Role *role, struct slice key, struct slice end)
+{
+    for (size_t i = 0; role && i < role->n_keypermission; i++) {
+        const Authpb__Permission *p = role->keypermission[i];
+        const struct slice first = pb_slice(p->key);
+        if (edge_cmp((struct edge){key}, edge_of(first, pb_slice(p->range_end))) < 0 &&
+            edge_cmp((struct edge){first}, edge_of(key, end)) < 0)
+            return true;
+    }
+    return false;
+}
+
+bool owner_is_confined(const struct owner *o, struct slice key, struct slice end)
+{
+    return o->confined && overlaps(o->role, key, end);
+}
+
+static struct slice record_key(struct slice key, struct buf *out)
+{
+    buf_append_str(out, OWNERS_PREFIX);
+    buf_append_slice(out, key);
+    return buf_slice(out);
+}
+
+static int check_owns(const struct owner *o, struct mvcc *m, const struct mvcc_kv *kv)
+{
+    cleanup_buf struct buf name = {.max = SIZE_MAX};
+    struct mvcc_kv record;
+    const int r = mvcc_get(m, record_key(kv->key, &name), 0, &record);
+
+    if (r < 0)
+        return r == ERR_KEY_NOT_FOUND ? ERR_PERMISSION_DENIED : r;
+    return owners_record_is_valid(record.mod_rev, kv->mod_rev) && slice_eq(record.value, o->name)
+               ? 0
+               : ERR_PERMISSION_DENIED;
+}
+
+int owner_may_change(const struct owner *o, struct mvcc *m, struct slice key, struct slice end)
+{
+    if (!owner_is_confined(o, key, end))
+        return 0;
+    if (end.n == 0 && key.n > OWNERS_KEY_MAX)
+        return ERR_PERMISSION_DENIED;
+
+    struct mvcc_range_result found;
+    struct arena a;
+    arena_init(&a, SIZE_MAX); /* A bound would be a verdict that other members do not share. */
+    int r = mvcc_range(m, &(struct mvcc_range){key, end, .keys_only = true}, &a, &found);
+    for (size_t i = 0; r == 0 && i < found.n; i++)
+        if (overlaps(o->role, found.kvs[i].key, SLICE_EMPTY))
+            r = check_owns(o, m, &found.kvs[i]);
+    arena_deinit(&a);
+    return r;
+}
+
+int owner_note_put(const struct owner *o, struct mvcc *m, struct slice key, int64_t lease)
+{
+    /* What root writes without a lease is configuration, which must outlast its writer. */
+    if (!overlaps(o->role, key, SLICE_EMPTY) || !(o->confined || lease) || key.n > OWNERS_KEY_MAX)
+        return 0;
+    cleanup_buf struct buf name = {.max = SIZE_MAX};
+    return mvcc_put(m, record_key(key, &name), o->name, lease, NULL);
+}
+
+/* Other users' deletes leave the records, because each member decides for itself whether a range
+ * tombstone does such a delete. */
+int owner_note_delete(const struct owner *o, struct mvcc *m, struct slice key, struct slice end)
+{
+    if (!owner_is_confined(o, key, end))
+        return 0;
+    cleanup_buf struct buf from = {.max = SIZE_MAX}, to = {.max = SIZE_MAX};
+    int64_t deleted;
+    if (end.n)
+        end = slice_eq(end, SLICE_LIT("\0")) ? SLICE_LIT(OWNERS_END) : record_key(end, &to);
+    return mvcc_delete_range(m, record_key(key, &from), end, &deleted, NULL);
+}

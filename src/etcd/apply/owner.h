@@ -1,0 +1,32 @@
+/*
+ * owner: checks and records who owns a key (wire/etcd_owners.h).
+ *
+ * Everything depends only on the users, roles and keys, so all members agree. Functions that
+ * return int give 0, the refusal that they name, or a failure of the store.
+ */
+#ifndef ETCD_OWNER_H
+#define ETCD_OWNER_H
+
+#include "etcd/auth/auth.h"
+#include "etcd/store/mvcc.h"
+
+/* It is all zeros for a user who owns nothing, and the functions then do nothing. */
+struct owner {
+    const Authpb__Role *role; /* It has the ranges in which keys are owned. */
+    struct slice name;
+    bool confined; /* False for a user with the role root, who may change any key. */
+};
+
+/* The result borrows the user's name, and is valid until the next change of the roles. */
+struct owner owner_of_user(const struct auth *a, struct slice user);
+/* Whether the user is confined in any part of a range, which is given as in requests. */
+bool owner_is_confined(const struct owner *o, struct slice key, struct slice end);
+/* Returns ERR_PERMISSION_DENIED if the range has a key that the user would have to own and does
+ * not, or is one key that is too long to be owned. */
+int owner_may_change(const struct owner *o, struct mvcc *m, struct slice key, struct slice end);
+
+/* These update the records, within the write that has put or deleted the keys. */
+int owner_note_put(const struct owner *o, struct mvcc *m, struct slice key, int64_t lease);
+int owner_note_delete(const struct owner *o, struct mvcc *m, struct slice key, struct slice end);
+
+#endif
