@@ -2,13 +2,13 @@
 
 #include "crypto/x509/read.h"
 #include "fleet/client/etcd.h"
+#include "fleet/rights/owned_keys.h"
 
 #define SETTINGS_KEY   REGISTRY_PREFIX "settings"
 #define MACHINE_PREFIX REGISTRY_PREFIX "machines/"
 #define TOKEN_PREFIX   "/stead/tokens/"
 #define POLICY_KEY     "/stead/trust/policy" /* It is too large to be read with each roster. */
 #define TPM_PREFIX     "/stead/trust/tpms/"
-#define SUBNET_PREFIX  "/coreos.com/network/subnets/"
 #define LOCK_WAIT_MS   15000 /* The holder may be waiting for etcd. */
 
 static int parse(struct fleet *f, const struct key_entry *entry, struct json **ret, struct err *e)
@@ -159,24 +159,13 @@ int registry_put_machine(struct fleet *f, struct machine *m, struct err *e)
     return put(f, machine_key(f, m->name), machine_json(&f->a, m), 0, &m->revision, e);
 }
 
-static Etcdserverpb__Compare is_unchanged(struct slice key, int64_t revision)
-{
-    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
-
-    compare.key = PB_BYTES(key);
-    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
-    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
-    compare.mod_revision = revision;
-    return compare;
-}
-
 /* Makes one or two writes at once, if the first one's key is still at *revision, and if up to two
  * more conditions hold. */
 static int put_all_if(struct fleet *f, const struct kv_write *writes, size_t n,
                       Etcdserverpb__Compare *conditions, size_t n_conditions, int64_t *revision,
                       struct err *e)
 {
-    Etcdserverpb__Compare own = is_unchanged(writes[0].key, *revision), *compares[3] = {&own};
+    Etcdserverpb__Compare own = etcd_is_unchanged(writes[0].key, *revision), *compares[3] = {&own};
     Etcdserverpb__PutRequest change[] = {ETCDSERVERPB__PUT_REQUEST__INIT,
                                          ETCDSERVERPB__PUT_REQUEST__INIT};
     Etcdserverpb__RequestOp op[] = {ETCDSERVERPB__REQUEST_OP__INIT, ETCDSERVERPB__REQUEST_OP__INIT};
@@ -219,7 +208,7 @@ static int put_machine_if(struct fleet *f, struct machine *m, Etcdserverpb__Comp
 int registry_put_machine_if(struct fleet *f, struct machine *m, const struct machine *other,
                             struct err *e)
 {
-    return put_machine_if(f, m, is_unchanged(machine_key(f, other->name), other->revision), e);
+    return put_machine_if(f, m, etcd_is_unchanged(machine_key(f, other->name), other->revision), e);
 }
 
 /* A TPM's key names the last machine that has had it, and counts only while that machine's record
@@ -251,7 +240,7 @@ static int bind_tpm_if(struct fleet *f, struct machine *m, const Etcdserverpb__C
 
     if (r < 0)
         return err_wrap(e, r, "etcd");
-    Etcdserverpb__Compare conditions[2] = {is_unchanged(key, entry ? entry->mod_revision : 0)};
+    Etcdserverpb__Compare conditions[2] = {etcd_is_unchanged(key, entry ? entry->mod_revision : 0)};
     if (condition)
         conditions[1] = *condition;
     r = entry ? check_tpm_is_free(f, entry, m, e) : 0;
@@ -267,7 +256,7 @@ int registry_bind_tpm(struct fleet *f, struct machine *m, struct err *e)
 
 int registry_add_machine(struct fleet *f, struct machine *m, struct err *e)
 {
-    Etcdserverpb__Compare none_is_new = is_unchanged(SLICE_LIT(MACHINE_PREFIX), 0);
+    Etcdserverpb__Compare none_is_new = etcd_is_unchanged(SLICE_LIT(MACHINE_PREFIX), 0);
 
     none_is_new.range_end = PB_BYTES(SLICE_LIT(MACHINE_PREFIX "\xff"));
     none_is_new.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
@@ -309,35 +298,19 @@ int registry_delete_machine(struct fleet *f, const struct machine *m, struct err
     return etcd_connect(f, &kv, e) ?: write_result(kv_delete(kv, key, m->revision, e), key, e);
 }
 
-/* Any machine can write these values, so they must not fill the task's arena. */
-static bool is_lease_of(const struct key_entry *entry, const struct machine *m)
+int registry_release_keys(struct fleet *f, const struct machine *m, struct err *e)
 {
-    struct json *obj = NULL;
-    struct arena a;
-
-    arena_init(&a, ARENA_MAX);
-    const bool found = entry->lease &&
-                       json_parse_object(&a, key_entry_value(entry), &obj, NULL) == 0 &&
-                       slice_eq_str(json_get_str(obj, "PublicIP"), m->address);
-    arena_deinit(&a);
-    return found;
-}
-
-int registry_release_subnets(struct fleet *f, const struct machine *m, struct err *e)
-{
-    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
-    struct machine now = {.key = ""};
-    struct kv *kv = NULL;
-    int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(SUBNET_PREFIX), &keys, e);
+    struct machine leaving = *m, now = {.key = ""};
+    const struct roster alone = {.machines = &leaving, .n = 1};
+    cleanup_ownership struct ownership keys = {&alone};
+    int r = owned_keys_read(f, OWNED_ALL, &keys, e);
 
     /* If m is still registered after the listing, no replacement at its address is in the list. */
     r = r ?: registry_get_machine(f, m->name, &now, e);
     if (r != 0 || strcmp(now.key, m->key) != 0)
         return r == ERR_NOT_FOUND ? 0 : r;
-    for (const struct key_entry *entry = keys.first; r >= 0 && entry; entry = entry->next)
-        if (is_lease_of(entry, m))
-            r = kv_delete(kv, key_entry_key(entry), entry->mod_revision, e);
-    return r < 0 ? err_wrap(e, r, "release the pod subnet of %s", m->name) : 0;
+    r = owned_keys_delete(f, &keys, &leaving, e);
+    return r < 0 ? err_wrap(e, r, "release the keys of %s", m->name) : 0;
 }
 
 static struct slice token_key(struct fleet *f, const char *secret)

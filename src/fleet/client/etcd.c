@@ -132,6 +132,17 @@ int etcd_call(struct fleet *f, const char *method, const ProtobufCMessage *reque
     return r < 0 ? err_wrap(e, r, "etcd's %s", strchr(method, '/') + 1) : 0;
 }
 
+Etcdserverpb__Compare etcd_is_unchanged(struct slice key, int64_t revision)
+{
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
+
+    compare.key = PB_BYTES(key);
+    compare.target = ETCDSERVERPB__COMPARE__COMPARE_TARGET__MOD;
+    compare.target_union_case = ETCDSERVERPB__COMPARE__TARGET_UNION_MOD_REVISION;
+    compare.mod_revision = revision;
+    return compare;
+}
+
 int etcd_status(struct fleet *f, const char *address, Etcdserverpb__StatusResponse **ret,
                 struct err *e)
 {
@@ -286,6 +297,11 @@ static struct slice prefix_end(struct fleet *f, struct slice prefix)
     return slice_str(text_copy(&f->a, etcd_prefix_end(prefix, room)));
 }
 
+static Authpb__Permission__Type permission_type(bool write)
+{
+    return write ? AUTHPB__PERMISSION__TYPE__READWRITE : AUTHPB__PERMISSION__TYPE__READ;
+}
+
 static int grant_range(struct fleet *f, const char *role, struct slice key, struct slice end,
                        bool write, struct err *e)
 {
@@ -293,8 +309,7 @@ static int grant_range(struct fleet *f, const char *role, struct slice key, stru
     Authpb__Permission permission = AUTHPB__PERMISSION__INIT;
 
     etcdserverpb__auth_role_grant_permission_request__init(&grant);
-    permission.permtype =
-        write ? AUTHPB__PERMISSION__TYPE__READWRITE : AUTHPB__PERMISSION__TYPE__READ;
+    permission.permtype = permission_type(write);
     permission.key = PB_BYTES(key);
     permission.range_end = PB_BYTES(end);
     grant.name = pb_string(role);
@@ -332,7 +347,7 @@ int etcd_grant(struct fleet *f, const struct etcd_right *right, struct err *e)
     return unless(r, ERR_PERM_NOT_GRANTED);
 }
 
-int etcd_narrow(struct fleet *f, const struct etcd_right *right, struct err *e)
+int etcd_is_granted(struct fleet *f, const struct etcd_right *right, struct err *e)
 {
     Etcdserverpb__AuthRoleGetRequest q;
     cleanup_response Etcdserverpb__AuthRoleGetResponse *role = NULL;
@@ -344,11 +359,29 @@ int etcd_narrow(struct fleet *f, const struct etcd_right *right, struct err *e)
                             &etcdserverpb__auth_role_get_response__descriptor, (void *)&role, e);
     for (size_t i = 0; r == 0 && i < role->n_perm; i++) {
         const Authpb__Permission *p = role->perm[i];
-        if (p->permtype == AUTHPB__PERMISSION__TYPE__READWRITE && slice_eq(pb_slice(p->key), key) &&
+        if (p->permtype == permission_type(right->write) && slice_eq(pb_slice(p->key), key) &&
             slice_eq(pb_slice(p->range_end), end))
-            return etcd_grant(f, right, e);
+            return 1;
     }
     return unless(r, ERR_ROLE_NOT_FOUND);
+}
+
+int etcd_narrow(struct fleet *f, const struct etcd_right *right, struct err *e)
+{
+    const int r = etcd_is_granted(f, right, e);
+
+    return r > 0 ? etcd_grant(f, right, e) : r;
+}
+
+int etcd_remove_role(struct fleet *f, const char *role, struct err *e)
+{
+    Etcdserverpb__AuthRoleDeleteRequest q;
+
+    etcdserverpb__auth_role_delete_request__init(&q);
+    q.role = pb_string(role);
+    return unless(etcd_call(f, "Auth/RoleDelete", &q.base,
+                            &etcdserverpb__auth_role_delete_response__descriptor, NULL, e),
+                  ERR_ROLE_NOT_FOUND);
 }
 
 int etcd_enable_auth(struct fleet *f, struct err *e)

@@ -28,6 +28,8 @@ void etcd_disconnect(struct fleet *f);
  * type, which the caller frees, or is NULL. */
 int etcd_call(struct fleet *f, const char *method, const ProtobufCMessage *request,
               const ProtobufCMessageDescriptor *type, void *ret_response, struct err *e);
+/* Returns the condition that the key, which it borrows, has that mod_revision. */
+Etcdserverpb__Compare etcd_is_unchanged(struct slice key, int64_t revision);
 
 /* Asks the member at that address for its own status, for which it needs no quorum. */
 int etcd_status(struct fleet *f, const char *address, Etcdserverpb__StatusResponse **ret,
@@ -57,6 +59,9 @@ struct etcd_right;
 int etcd_grant(struct fleet *f, const struct etcd_right *right, struct err *e);
 /* Does the same only if the role has a permission to read and write exactly that whole prefix. */
 int etcd_narrow(struct fleet *f, const struct etcd_right *right, struct err *e);
+/* Returns 1 if the role has the right for exactly that whole prefix, 0, or a failure. */
+int etcd_is_granted(struct fleet *f, const struct etcd_right *right, struct err *e);
+int etcd_remove_role(struct fleet *f, const char *role, struct err *e);
 int etcd_enable_auth(struct fleet *f, struct err *e);
 
 #endif
