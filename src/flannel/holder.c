@@ -119,6 +119,9 @@ static void on_done(uv_work_t *work, int status)
         k->failures++;
         /* The write may have been applied, and must not be taken for another host's. */
         k->tenure.written = false;
+        /* A lease that names another address and may not be written is no longer this host's. */
+        if (q->result == ERR_PERMISSION_DENIED)
+            k->tenure.revision = 0;
         err_set(&k->failure, q->result, "cannot write the lease %.*s: %s", (int)entry->key_len,
                 (const char *)entry->bytes, q->error.msg);
     }

@@ -8,6 +8,7 @@
 #include "fleet/client/etcd.h"
 #include "fleet/identity.h"
 #include "fleet/registry.h"
+#include "fleet/rights/worker_rights.h"
 #include "fleet/client/vault.h"
 
 /* It keeps vault's keys in memory until the founding is complete, for a command that is typed
@@ -48,7 +49,7 @@ int found_etcd(struct fleet *f, const void *ctx, struct err *e)
         r = members.n == 1 ? etcd_set_peer_url(f, members.v[0].id, url, e)
                            : err_say(e, ERR_CONFIG, "etcd has other members");
     r = r ?: access_set_up_etcd(f, e) ?: access_grant_etcd(f, &f->self, e);
-    return r ?: etcd_enable_auth(f, e);
+    return r ?: etcd_enable_auth(f, e) ?: worker_rights_confine(f, e);
 }
 
 int found_take_root_token(struct fleet *f, struct err *e)

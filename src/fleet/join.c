@@ -7,6 +7,7 @@
 #include "fleet/client/api.h"
 #include "fleet/service.h"
 #include "fleet/trust/prover.h"
+#include "fleet/rights/worker_rights.h"
 
 #define HELLO_TIMEOUT_MS 10000
 #define CHECK_WAIT_S     30 /* The server may be busy with many other machines. */
@@ -76,6 +77,7 @@ static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, s
     if (*j->token.secret)
         json_set_cstr(proof, "secret", json_cstr(&f->a, j->token.secret));
     json_set_cstr(body, "proof", proof);
+    json_set_cstr(body, JOIN_KNOWS_OWNERS, json_bool(&f->a, true));
     json_set_cstr(body, "dry_run", json_bool(&f->a, dry_run));
     r = api_send(f, &rq, &response, e)
             ?: roster_read(&f->a, json_get(response, "roster"), &roster, e);

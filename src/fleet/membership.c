@@ -207,7 +207,7 @@ static int remove_member(struct fleet *f, struct machine *m, const struct work *
 
 static int release_keys(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
 {
-    return registry_release_subnets(f, m, e);
+    return registry_release_keys(f, m, e);
 }
 
 static int delete_record(struct fleet *f, struct machine *m, const struct work *w, struct err *e)

@@ -10,6 +10,7 @@
 #include "fleet/membership.h"
 #include "fleet/trust/prover.h"
 #include "fleet/registry.h"
+#include "fleet/rights/worker_rights.h"
 #include "fleet/update/rollout_server.h"
 #include "fleet/trust/trust.h"
 #include "fleet/client/unit.h"
@@ -210,7 +211,7 @@ static int narrow_rights(struct round *round, struct err *e)
     for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
         if (right->read_only)
             r = etcd_narrow(round->f, right, e);
-    return r;
+    return r ?: worker_rights_reconcile(round->f, e);
 }
 
 static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {

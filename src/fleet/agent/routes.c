@@ -9,6 +9,7 @@
 #include "fleet/status/pods.h"
 #include "fleet/trust/prover.h"
 #include "fleet/registry.h"
+#include "fleet/rights/worker_rights.h"
 #include "fleet/status/report.h"
 #include "fleet/update/rollout_server.h"
 #include "fleet/service.h"
@@ -159,7 +160,7 @@ static int join(struct fleet *f, const struct request *rq, struct json **ret, st
     int r = machine_check_address(m.address, e)
                 ?: role_parse(text_member(rq->a, rq->body, "role"), &m.role, e);
 
-    r = r ?: check_proof(f, rq, &m, e);
+    r = r ?: check_proof(f, rq, &m, e) ?: worker_rights_check_join(f, &m, rq->body, e);
     if (r == 0)
         r = dry_run ? membership_check_new(f, &m, e)
                     : check_certificate(rq, &m, e) ?: membership_admit(f, &m, rq->cert, e);

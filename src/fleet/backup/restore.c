@@ -272,7 +272,8 @@ static int enter_self(struct fleet *f, struct err *e)
     if (r != ERR_NOT_FOUND && (r < 0 || strcmp(old.key, f->self.key) == 0))
         return r;
     f->self.revision = old.revision;
-    return registry_put_machine(f, &f->self, e);
+    const int released = r == 0 ? registry_release_keys(f, &old, e) : 0;
+    return released ?: registry_put_machine(f, &f->self, e);
 }
 
 int restore_registry(struct fleet *f, const void *ctx, struct err *e)
@@ -285,6 +286,6 @@ int restore_registry(struct fleet *f, const void *ctx, struct err *e)
     roster_each (m, &f->roster)
         if (r == 0 && strcmp(m->key, f->self.key) != 0 &&
             (m->role == ROLE_SERVER || strcmp(m->address, f->self.address) == 0))
-            r = access_revoke(f, m, e) ?: registry_delete_machine(f, m, e);
+            r = access_revoke(f, m, e) ?: registry_release_keys(f, m, e) ?: registry_delete_machine(f, m, e);
     return r ?: registry_refresh(f, NULL, e);
 }
