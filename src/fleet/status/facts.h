@@ -1,0 +1,102 @@
+/*
+ * facts: what a machine has observed of itself, and the report that follows. The module is pure.
+ *
+ * A zeroed member says that there is nothing of the kind on the machine. A string that is called
+ * failure is NULL if all went well. Strings are borrowed, and the report has copies of them.
+ */
+#ifndef FLEET_FACTS_H
+#define FLEET_FACTS_H
+
+#include "fleet/core/roster.h"
+
+#define PROBLEM_NOT_YET_VALID "a certificate is not valid yet"
+
+enum probe_kind {
+    PROBE_WRITE,    /* To etcd: a server's own member, or through a worker's proxy. */
+    PROBE_SECRET,   /* From vault, by the same ways. */
+    PROBE_NAME,     /* A look-up from inside a pod. */
+    PROBE_PACKET,   /* From inside a pod to a pod of another machine, and back. */
+    PROBE_BALANCER, /* A request through this machine's load balancer. */
+    PROBE_KINDS
+};
+enum probe_state { PROBE_NONE, PROBE_OK, PROBE_FAILED, PROBE_UNKNOWN };
+
+struct probe {
+    enum probe_state state;
+    const char *why; /* Set if it has failed or is unknown. */
+};
+
+struct unit_fact {
+    const char *name, *state; /* The state is systemd's ActiveState, or "unknown". */
+};
+
+struct cert_fact {
+    const char *name, *failure;
+    const char *ca; /* The fingerprint of its issuer, or NULL if that is not trusted. */
+    int64_t begin_s, end_s;
+};
+
+enum disk_kind { DISK_ETCD, DISK_VAULT, DISK_RKT, DISK_AGENT, DISK_KINDS };
+
+struct disk_fact {
+    bool used;
+    const char *failure;
+    int64_t free; /* bytes */
+};
+
+enum app_state { APP_SERVES, APP_STARTS, APP_FAILS };
+
+/* A unit that runs a pod, or a pod of Kubernetes. One that was stopped on purpose is not listed. */
+struct app_fact {
+    const char *name, *why; /* Unless it serves, why continues its name, as in "has failed". */
+    enum app_state state;
+    bool awaited; /* It served before this machine's last restart, and has not since. */
+};
+
+struct etcd_facts {
+    const char *failure;
+    uint64_t id, leader; /* The leader is 0 if there is none. */
+    bool learner;
+    int64_t applied_index, size, quota;
+    const struct json *alarms; /* An array of strings. */
+};
+
+enum vault_mode { VAULT_DOWN, VAULT_IS_SEALED, VAULT_WAITING, VAULT_STANDBY, VAULT_ACTIVE };
+
+struct vault_facts {
+    enum vault_mode mode;
+    const char *failure; /* Why it is down, does not serve, or could not take over. */
+    bool seal_fails;     /* It would not unseal by itself. */
+};
+
+struct facts {
+    const char *name, *version, *machine_id, *pod_subnet;
+    enum role role;
+    int64_t now_s;
+    int64_t pods;                 /* How many run, or -1 if that is not known. */
+    const struct json *lost_data; /* The sentences of guard.h, as an array. */
+    const struct json *trusted_cas;
+    const struct unit_fact *units;
+    const struct cert_fact *certs;
+    const struct app_fact *apps;
+    size_t n_units, n_certs, n_apps;
+    const char *apps_failure; /* Why some may be missing. */
+    struct disk_fact disks[DISK_KINDS];
+    /* These three count only on a server. */
+    struct etcd_facts etcd;
+    struct vault_facts vault;
+    const struct json *backup; /* The content of backup.json. */
+    /* This machine's clients reach no server, or get stale data. It holds up the next reboot. */
+    const char *client_failure;
+    /* These degrade the fleet but hold up nothing, because another machine may be their cause. */
+    const char *warning;
+    struct probe probes[PROBE_KINDS];
+};
+
+/* Returns the report (docs/formats/fleet.md) in the arena. */
+struct json *facts_report(struct arena *a, const struct facts *facts);
+/* Returns 0 if the next machine may restart after the one of this report, or ERR_UNAVAILABLE with
+ * the first problem or the application that is waited for. report may be NULL. */
+int report_check(const struct json *report, struct err *e);
+
+#endif
