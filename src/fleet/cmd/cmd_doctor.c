@@ -7,6 +7,7 @@
 #include "fleet/status/doctor.h"
 #include "fleet/client/host.h"
 #include "fleet/identity.h"
+#include "fleet/status/probe.h"
 #include "fleet/status/status.h"
 
 #define HELLO_TIMEOUT_MS 3000
@@ -166,6 +167,44 @@ static bool check_health(struct doctor *d)
     return true;
 }
 
+/* Returns NULL unless this machine is a member. */
+static const struct json *own_report(const struct doctor *d)
+{
+    for (size_t i = 0; d->f->stage == STAGE_MEMBER && i < d->n_reports; i++)
+        if (is_self(d, &d->reports[i]))
+            return d->reports[i].json;
+    return NULL;
+}
+
+static void say_findings(struct doctor *d, const struct json *findings)
+{
+    json_each (item, findings)
+        (json_get_bool(item, "unknown", false) ? doctor_warning : doctor_problem)(
+            d, text_member(&d->f->a, item, "advice"), "%s", text_member(&d->f->a, item, "text"));
+}
+
+static bool check_probes(struct doctor *d)
+{
+    const struct json *report = own_report(d);
+
+    if (report && status_probe_state(report, PROBE_WRITE) == PROBE_NONE)
+        doctor_warning(d, "They need working services, and an agent of this release.",
+                       "not checked: the probes");
+    say_findings(d, status_find_in_probes(&d->f->a, report));
+    return report;
+}
+
+/* Those that are awaited are among the report's problems, so "ok" is said only without any. */
+static bool check_apps(struct doctor *d)
+{
+    const struct json *report = own_report(d);
+
+    say_findings(d, status_find_in_apps(&d->f->a, report));
+    json_each (app, json_get(report, "apps_starting"))
+        doctor_warning(d, "", "%s", status_clean(&d->f->a, app->text));
+    return json_get(report, "apps_failing") && report_check(report, &(struct err){0}) == 0;
+}
+
 static bool check_clock(struct doctor *d)
 {
     static const char advice[] = "Check 'date' and 'timedatectl' on each. Where the time is not "
@@ -266,6 +305,8 @@ static void run_checks(struct doctor *d)
         {"ports of the other machines", doctor_ports},
         {"MTU", doctor_mtu},
         {"pods' network", doctor_pod_network},
+        {"probes", check_probes},
+        {"applications", check_apps},
         {"health", check_health},
     };
 
@@ -297,7 +338,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     } else if (o->server) {
         return err_say(e, ERR_USAGE, "this machine knows its servers: leave out --server");
     } else if (check_address(&d)) {
-        d.reports = report_gather(f, ROLE_WORKER, &d.n_reports);
+        probe_forget_secret();
+        d.reports = report_gather_probed(f, &d.n_reports);
         for (const struct report *s = d.reports; s < d.reports + d.n_reports; s++)
             if (s->machine->role == ROLE_SERVER && !is_self(&d, s) && d.n_servers < SERVERS_MAX)
                 d.servers[d.n_servers++] = *s;
@@ -312,7 +354,8 @@ const struct command command_doctor = {
     "doctor",
     .help =
         "Checks this machine's services, files, disks and clock, and its way to the servers, and "
-        "says what to type. It changes nothing. It also works before a join, and after one that "
+        "says what to type. It tries a write, a secret, the pods' network and the load balancer, "
+        "and changes no data or setting. It also works before a join, and after one that "
         "has failed.\n\n"
         "It exits with 1 if it finds a problem. Warnings do not count.\n",
     COMMAND_OPTIONS(table, struct options),

@@ -1,8 +1,8 @@
 /*
  * doctor: the checks of `stead doctor`, which print what they find.
  *
- * No check changes anything, and each works in every stage, also outside a fleet. What could not be
- * checked is a warning. Advice never deletes data or gives up a quorum.
+ * No check changes data or settings, and each works in every stage, also outside a fleet. What
+ * could not be checked is a warning. Advice never deletes data or gives up a quorum.
  */
 #ifndef FLEET_DOCTOR_H
 #define FLEET_DOCTOR_H

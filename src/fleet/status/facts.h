@@ -93,6 +93,13 @@ struct facts {
     struct probe probes[PROBE_KINDS];
 };
 
+/* These are indexed by their enums, and give the words of a report. */
+extern const char *const probe_names[], *const probe_state_names[], *const disk_names[];
+
+/* Records the outcome of reading a secret, with "" for a success, and in "next_s" when to read one
+ * again. To spare the audit log, an outcome is kept for a tenth of the time that it has lasted. */
+void facts_record_secret(struct arena *a, struct json *record, const char *failure, int64_t now_s);
+
 /* Returns the report (docs/formats/fleet.md) in the arena. */
 struct json *facts_report(struct arena *a, const struct facts *facts);
 /* Returns 0 if the next machine may restart after the one of this report, or ERR_UNAVAILABLE with

@@ -4,13 +4,16 @@
 #include <openssl/x509v3.h>
 #include <sys/statvfs.h>
 
+#include "base/clock.h"
 #include "fleet/client/api.h"
 #include "fleet/cert.h"
 #include "fleet/client/etcd.h"
 #include "fleet/guard.h"
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
+#include "fleet/status/apps.h"
 #include "fleet/status/pods.h"
+#include "fleet/status/probe.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
 #include "fleet/client/unit.h"
@@ -18,94 +21,81 @@
 #include "net/subnet_env.h"
 #include "wire/pb/status_overhead.h"
 
-static void add_problem(struct fleet *f, struct json *report, const char *text)
-{
-    json_add(json_get(report, "problems"), json_fmt(&f->a, "%s", text));
-}
+/* It leaves a second of the time that `stead status` waits for a report. */
+#define PROBES_END_NS (5 * NS_PER_S)
 
-static void add_units(struct fleet *f, struct json *report)
+static void observe_units(struct fleet *f, struct facts *facts)
 {
-    struct json *units = json_obj(&f->a);
+    size_t n = 0;
 
+    while (services[n].name)
+        n++;
+    struct unit_fact *units = arena_alloc(&f->a, n * sizeof *units);
+    assert(units);
+    facts->units = units;
     for (const struct service *s = services; s->name; s++) {
         const char *state;
         if (!s->unit || !service_applies(f, s))
             continue;
         if (unit_show(f, s->unit, "ActiveState", &state, NULL) < 0)
             state = "unknown";
-        json_set_cstr(units, s->unit, json_cstr(&f->a, state));
-        if (strcmp(state, "active") != 0 && strcmp(state, "reloading") != 0)
-            add_problem(f, report, text_fmt(&f->a, "%s is %s", s->unit, state));
+        units[facts->n_units++] = (struct unit_fact){s->unit, state};
     }
-    json_set_cstr(report, "units", units);
 }
 
-static void add_certificates(struct fleet *f, struct json *report)
+static struct cert_fact observe_certificate(struct fleet *f, const struct identity *id,
+                                            STACK_OF(X509) * cas)
 {
-    cleanup_x509_chain STACK_OF(X509) *cas =
-        x509_read_chain_pem(slice_str(f -> roster.settings.ca));
-    struct json *certs = json_obj(&f->a), *trusted = json_arr(&f->a);
-    bool early = false;
+    const char *path = identity_file(&f->a, id), *ca = NULL;
+    cleanup_x509 X509 *cert = NULL;
+
+    if (x509_read_file(path, &cert) < 0)
+        return (struct cert_fact){id->name, text_fmt(&f->a, "%s cannot be read", path)};
+    for (int i = 0; i < sk_X509_num(cas); i++)
+        if (X509_check_issued(sk_X509_value(cas, i), cert) == X509_V_OK)
+            ca = cert_fingerprint(f, sk_X509_value(cas, i));
+    const struct validity v = cert_validity(cert);
+    return (struct cert_fact){id->name, NULL, ca, v.not_before_s, v.not_after_s};
+}
+
+static void observe_certificates(struct fleet *f, struct facts *facts)
+{
+    const struct slice pem = slice_str(f->roster.settings.ca);
+    cleanup_x509_chain STACK_OF(X509) *cas = x509_read_chain_pem(pem);
+    struct json *trusted = json_arr(&f->a);
+    size_t n = 0;
 
     for (int i = 0; i < sk_X509_num(cas); i++)
         json_add(trusted, json_cstr(&f->a, cert_fingerprint(f, sk_X509_value(cas, i))));
-    for (const struct identity *id = identities; id->name; id++) {
-        const char *path = identity_file(&f->a, id);
-        cleanup_x509 X509 *cert = NULL;
-        if (!identity_applies(id, &f->roster.settings, &f->self))
-            continue;
-        if (x509_read_file(path, &cert) < 0) {
-            add_problem(f, report, text_fmt(&f->a, "%s cannot be read", path));
-            continue;
-        }
-        struct json *item = json_obj(&f->a);
-        const struct validity v = cert_validity(cert);
-        early |= v.not_before_s > fleet_now_s();
-        json_set_cstr(item, "begin_s", json_i64(&f->a, v.not_before_s));
-        json_set_cstr(item, "end_s", json_i64(&f->a, v.not_after_s));
-        for (int i = 0; i < sk_X509_num(cas); i++)
-            if (X509_check_issued(sk_X509_value(cas, i), cert) == X509_V_OK)
-                json_set_cstr(item, "ca",
-                              json_cstr(&f->a, cert_fingerprint(f, sk_X509_value(cas, i))));
-        json_set_cstr(certs, id->name, item);
-        if (v.not_after_s <= fleet_now_s())
-            add_problem(f, report, text_fmt(&f->a, "the certificate of %s has ended", id->name));
-    }
-    if (early)
-        add_problem(f, report, PROBLEM_NOT_YET_VALID);
-    json_set_cstr(report, "trusted_cas", trusted);
-    json_set_cstr(report, "certificates", certs);
+    while (identities[n].name)
+        n++;
+    struct cert_fact *certs = arena_alloc(&f->a, n * sizeof *certs);
+    assert(certs);
+    for (const struct identity *id = identities; id->name; id++)
+        if (identity_applies(id, &f->roster.settings, &f->self))
+            certs[facts->n_certs++] = observe_certificate(f, id, cas);
+    facts->certs = certs;
+    facts->trusted_cas = trusted;
 }
 
-static void add_etcd(struct fleet *f, struct json *report)
+static struct etcd_facts observe_etcd(struct fleet *f)
 {
     cleanup_response Etcdserverpb__StatusResponse *status = NULL;
-    struct arena *a = &f->a;
-    struct json *etcd = json_obj(a), *alarms = json_arr(a);
+    struct json *alarms = json_arr(&f->a);
     struct err e = {0};
 
-    if (etcd_status(f, LOOPBACK, &status, &e) < 0) {
-        add_problem(f, report, text_fmt(a, "etcd does not respond: %s", e.msg));
-        return;
-    }
-    json_set_cstr(etcd, "id",
-                  json_fmt(a, "%" PRIx64, status->header ? status->header->member_id : 0));
-    json_set_cstr(etcd, "leader", json_fmt(a, "%" PRIx64, status->leader));
-    json_set_cstr(etcd, "learner", json_bool(a, status->islearner));
-    json_set_cstr(etcd, "applied_index", json_i64(a, (int64_t)status->raftappliedindex));
-    json_set_cstr(etcd, "size",
-                  json_i64(a, status_without_overhead(&status->base, status->dbsize)));
-    json_set_cstr(etcd, "quota", json_i64(a, status->dbsizequota));
-    json_set_cstr(etcd, "alarms", alarms);
-    json_set_cstr(report, "etcd", etcd);
-    if (!status->leader)
-        add_problem(f, report, "etcd has no leader");
-    for (size_t i = 0; i < status->n_errors; i++) {
-        if (strcmp(status->errors[i], err_text(ERR_NO_LEADER)) == 0)
-            continue;
-        json_add(alarms, json_fmt(a, "%s", status->errors[i]));
-        add_problem(f, report, text_fmt(a, "etcd has an alarm: %s", status->errors[i]));
-    }
+    if (etcd_status(f, LOOPBACK, &status, &e) < 0)
+        return (struct etcd_facts){text_fmt(&f->a, "%s", e.msg)};
+    for (size_t i = 0; i < status->n_errors; i++)
+        if (strcmp(status->errors[i], err_text(ERR_NO_LEADER)) != 0)
+            json_add(alarms, json_fmt(&f->a, "%s", status->errors[i]));
+    return (struct etcd_facts){.id = status->header ? status->header->member_id : 0,
+                               .leader = status->leader,
+                               .learner = status->islearner,
+                               .applied_index = (int64_t)status->raftappliedindex,
+                               .size = status_without_overhead(&status->base, status->dbsize),
+                               .quota = status->dbsizequota,
+                               .alarms = alarms};
 }
 
 /* The agent may not enter etcd's directories, so it takes the nearest one that it can look up. */
@@ -119,17 +109,34 @@ static int stat_disk(const char *dir, struct statvfs *ret, struct err *e)
     return 0;
 }
 
-/* etcd raises no alarm for a full disk: the member only refuses its own clients' writes. */
-static void add_disk(struct fleet *f, struct json *report)
+static struct disk_fact observe_disk(struct fleet *f, const char *dir, bool optional)
 {
-    const char *dir = f->etcd_dir;
     struct statvfs fs;
     struct err e = {0};
+    const int r = stat_disk(dir, &fs, &e);
 
-    if ((!*dir && standalone_etcd_dir(f, &dir, &e) < 0) || stat_disk(dir, &fs, &e) < 0)
-        json_set_cstr(report, "disk_error", json_fmt(&f->a, "%s", e.msg));
+    if (r < 0)
+        return (struct disk_fact){!optional || r != -ENOENT, text_fmt(&f->a, "%s", e.msg)};
+    const bool has_inodes = !fs.f_files || fs.f_favail;
+    return (struct disk_fact){true, .free = has_inodes ? (int64_t)(fs.f_bavail * fs.f_frsize) : 0};
+}
+
+/* etcd raises no alarm for a full disk: the member only refuses its own clients' writes. */
+static void observe_disks(struct fleet *f, struct disk_fact *disks)
+{
+    const char *dir = f->etcd_dir;
+    struct err e = {0};
+
+    disks[DISK_RKT] = observe_disk(f, "/var/lib/rkt", true);
+    disks[DISK_AGENT] = observe_disk(f, STATE_DIR, false);
+    if (f->self.role == ROLE_WORKER)
+        return;
+    if (f->roster.settings.storage == STORAGE_RAFT)
+        disks[DISK_VAULT] = observe_disk(f, f->vault_dir, false);
+    if (!*dir && standalone_etcd_dir(f, &dir, &e) < 0)
+        disks[DISK_ETCD] = (struct disk_fact){true, text_fmt(&f->a, "%s", e.msg)};
     else
-        json_set_cstr(report, "disk_free", json_i64(&f->a, (int64_t)(fs.f_bavail * fs.f_frsize)));
+        disks[DISK_ETCD] = observe_disk(f, dir, false);
 }
 
 static int read_health(struct fleet *f, struct json **ret, struct err *e)
@@ -171,41 +178,33 @@ static const char *vault_failure(struct fleet *f, bool active)
     return NULL;
 }
 
-static void add_vault(struct fleet *f, struct json *report)
+static void observe_vault(struct fleet *f, struct facts *facts)
 {
     struct json *leader = NULL, *seal = NULL;
     struct err e = {0};
     const int state = vault_probe(f, &e);
-    const char *word = "sealed", *failure = NULL;
+    struct vault_facts *vault = &facts->vault;
 
     if (state < 0) {
-        word = "down";
-        add_problem(f, report, e.msg);
+        *vault = (struct vault_facts){VAULT_DOWN, text_fmt(&f->a, "%s", e.msg)};
     } else if (state != VAULT_UNSEALED) {
-        add_problem(f, report, "vault is sealed");
+        vault->mode = VAULT_IS_SEALED;
     } else if (vault_call_anonymous(f, "GET", "sys/leader", NULL, &leader, &e) < 0 ||
                !json_get_str(leader, "leader_address").n) {
-        word = "waiting";
-        add_problem(f, report, "vault has no active node");
+        vault->mode = VAULT_WAITING;
     } else {
         const bool active = json_get_bool(leader, "is_self", false);
         /* It is empty with disable_clustering, where a standby redirects its clients. */
         const char *url = text_member(&f->a, leader, "leader_cluster_address");
-        word = active ? "active" : "standby";
-        failure = vault_failure(f, active);
+        vault->mode = active ? VAULT_ACTIVE : VAULT_STANDBY;
+        vault->failure = vault_failure(f, active);
         /* It is not among the problems, because the cause may be on the other server. */
-        if (!active && !failure && *url && report_reach_active_vault(url, &e) < 0)
-            json_set_cstr(report, "warning", json_fmt(&f->a, "%s", e.msg));
+        if (!active && !vault->failure && *url && report_reach_active_vault(url, &e) < 0)
+            facts->warning = text_fmt(&f->a, "%s", e.msg);
     }
-    if (failure)
-        add_problem(f, report, failure);
-    json_set_cstr(report, "vault_fails", json_bool(&f->a, failure != NULL));
-    json_set_cstr(report, "vault", json_cstr(&f->a, word));
-    /* It is not among the problems, because a dead TPM must not stop a machine that serves. */
     if (state == VAULT_UNSEALED &&
         vault_call_anonymous(f, "GET", "sys/seal-backend-status", NULL, &seal, &e) == 0)
-        json_set_cstr(report, "seal_fails",
-                      json_bool(&f->a, !json_get_bool(seal, "healthy", true)));
+        vault->seal_fails = !json_get_bool(seal, "healthy", true);
 }
 
 /* Returns the failure that a service shows in `systemctl status`, or "". */
@@ -222,37 +221,34 @@ static const char *own_complaint(struct fleet *f, const char *name)
 
 /* A warning is not among the problems, because one bad host or route would stop all reboots. The
  * last one wins. */
-static void set_warning(struct fleet *f, struct json *report, const char *program, const char *why)
+static void set_warning(struct fleet *f, struct facts *facts, const char *program, const char *why)
 {
     if (*why)
-        json_set_cstr(report, "warning", json_fmt(&f->a, "%s reports: %s", program, why));
+        facts->warning = text_fmt(&f->a, "%s reports: %s", program, why);
 }
 
-static int check_current(struct fleet *f, struct json *report, const char *name, struct err *e)
+static int check_current(struct fleet *f, struct facts *facts, const char *name, struct err *e)
 {
     const struct slice warning = SLICE_LIT("warning: ");
     const char *why = own_complaint(f, name);
 
     if (slice_starts(slice_str(why), warning))
-        set_warning(f, report, name, why + warning.n);
+        set_warning(f, facts, name, why + warning.n);
     else if (*why)
         return err_say(e, ERR_UNAVAILABLE, "%s serves stale data: %s", name, why);
     return 0;
 }
 
-/* These fail as a consequence of most other problems, and would then delay the report. */
-static void add_clients(struct fleet *f, struct json *report)
+static void observe_clients(struct fleet *f, struct facts *facts)
 {
     struct err e = {0};
 
-    if (json_get(report, "problems")->n)
-        return;
     int r = f->self.role == ROLE_WORKER ? report_reach_servers(f, &e) : 0;
     r = r ?: kubernetes_check_health(f, &e);
-    r = r ?: check_current(f, report, "skydns", &e) ?: check_current(f, report, "vulcand", &e);
+    r = r ?: check_current(f, facts, "skydns", &e) ?: check_current(f, facts, "vulcand", &e);
     if (r < 0)
-        add_problem(f, report, e.msg);
-    set_warning(f, report, "flanneld", own_complaint(f, "flannel"));
+        facts->client_failure = text_fmt(&f->a, "%s", e.msg);
+    set_warning(f, facts, "flanneld", own_complaint(f, "flannel"));
 }
 
 int64_t report_count_pods(struct fleet *f)
@@ -262,7 +258,7 @@ int64_t report_count_pods(struct fleet *f)
     return pods_list(f, &uuids, NULL) < 0 ? -1 : (int64_t)uuids->n;
 }
 
-static void add_pod_subnet(struct fleet *f, struct json *report)
+static void observe_pod_subnet(struct fleet *f, struct facts *facts)
 {
     struct subnet_env env = {0};
     struct err e = {0};
@@ -271,8 +267,7 @@ static void add_pod_subnet(struct fleet *f, struct json *report)
 
     if (fleet_read_file(f, SUBNET_ENV_PATH, &text, &e) == 0 &&
         subnet_env_parse(slice_str(text), &env, &e) == 0 && env.subnet[0].ip.family)
-        json_set_cstr(report, "pod_subnet",
-                      json_fmt(&f->a, "%s", cidr_text(&env.subnet[0], subnet)));
+        facts->pod_subnet = text_fmt(&f->a, "%s", cidr_text(&env.subnet[0], subnet));
 }
 
 struct json *report_last_backup(struct fleet *f)
@@ -289,47 +284,59 @@ struct json *report_last_backup(struct fleet *f)
     return backup;
 }
 
-struct json *report_make(struct fleet *f)
+static void observe_services(struct fleet *f, struct facts *facts)
 {
-    struct json *report = text_object(&f->a, "name", f->self.name, "version", STEAD_VERSION, NULL);
-    const int64_t pods = report_count_pods(f);
+    struct json *lost_data = json_arr(&f->a);
     const char *id;
 
-    json_set_cstr(report, "problems", json_arr(&f->a));
-    guard_add_problems(f, json_get(report, "problems"));
+    guard_add_problems(f, lost_data);
+    facts->lost_data = lost_data;
     if (fleet_read_file(f, "/etc/machine-id", &id, NULL) == 0)
-        json_set_cstr(report, "machine_id", json_str(&f->a, slice_trim(slice_str(id), " \n")));
-    if (pods >= 0)
-        json_set_cstr(report, "pods", json_i64(&f->a, pods));
-    add_pod_subnet(f, report);
-    add_units(f, report);
-    add_certificates(f, report);
+        facts->machine_id = text_copy(&f->a, slice_trim(slice_str(id), " \n"));
+    facts->pods = report_count_pods(f);
+    observe_pod_subnet(f, facts);
+    observe_units(f, facts);
+    observe_certificates(f, facts);
+    observe_disks(f, facts->disks);
     if (f->self.role == ROLE_SERVER) {
-        add_etcd(f, report);
-        add_disk(f, report);
-        add_vault(f, report);
-        json_set_cstr(report, "backup", report_last_backup(f));
+        facts->etcd = observe_etcd(f);
+        observe_vault(f, facts);
+        facts->backup = report_last_backup(f);
     }
+    facts->now_s = fleet_now_s();
+}
+
+/* Clients and probes fail as a consequence of most other problems, and would then delay the report.
+ */
+static struct json *make(struct fleet *f, bool probe)
+{
+    const uint64_t deadline_ns = clock_mono_ns(&clock_system) + PROBES_END_NS;
+    struct facts facts = {f->self.name, STEAD_VERSION, .role = f->self.role};
+
+    observe_services(f, &facts);
+    bool works = report_check(facts_report(&f->a, &facts), &(struct err){0}) == 0;
+    if (works)
+        observe_clients(f, &facts);
+    works &= !facts.client_failure;
+    apps_observe(f, works, &facts);
+    if (probe && works && f->stage == STAGE_MEMBER)
+        probe_all(f, deadline_ns, facts.probes);
+    else if (probe && works)
+        facts.probes[PROBE_WRITE] = (struct probe){PROBE_UNKNOWN, "it is still joining or leaving"};
+    facts.now_s = fleet_now_s();
+    struct json *report = facts_report(&f->a, &facts);
     guard_correct_report(f, &f->self, report);
-    add_clients(f, report);
-    json_set_cstr(report, "time_s", json_i64(&f->a, fleet_now_s()));
     return report;
 }
 
-int report_check(const struct json *report, struct err *e)
+struct json *report_make(struct fleet *f)
 {
-    const struct json *problems = json_get(report, "problems");
-    const struct slice unattested = json_get_str(report, "attestation_problem");
+    return make(f, false);
+}
 
-    if (unattested.n)
-        return err_say(e, ERR_UNAVAILABLE, "it is not attested: %.*s", (int)unattested.n,
-                       unattested.p);
-    if (!problems)
-        return err_say(e, ERR_UNAVAILABLE, "there is no report");
-    if (!problems->first)
-        return 0;
-    return err_say(e, ERR_UNAVAILABLE, "%.*s", (int)problems->first->text.n,
-                   problems->first->text.p);
+struct json *report_make_probed(struct fleet *f)
+{
+    return make(f, true);
 }
 
 int report_check_self(struct fleet *f, struct err *e)

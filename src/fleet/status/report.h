@@ -8,11 +8,16 @@
 #define FLEET_REPORT_H
 
 #include "fleet/fleet.h"
-
-#define PROBLEM_NOT_YET_VALID "a certificate is not valid yet"
+#include "fleet/status/facts.h"
 
 /* Examines this machine. Whatever fails becomes a sentence in the report's array "problems". */
 struct json *report_make(struct fleet *f);
+/* The same with the probes, unless the machine's services have a problem. It ends in five seconds.
+ */
+struct json *report_make_probed(struct fleet *f);
+/* Makes a client of etcd at that port of loopback, as kv_new does. */
+int report_connect_etcd(struct fleet *f, unsigned port, unsigned timeout_ms, struct kv **ret,
+                        struct err *e);
 /* Checks that a client on this machine can read from etcd and gets a response from vault, through
  * the agent's proxies. A sealed vault counts as reached. Returns 0 or ERR_UNAVAILABLE. */
 int report_reach_servers(struct fleet *f, struct err *e);
@@ -24,9 +29,7 @@ int64_t report_count_pods(struct fleet *f);
 /* Returns the content of backup.json, or NULL if there is none. A file that cannot be read is
  * given as a backup that has just failed. */
 struct json *report_last_backup(struct fleet *f);
-/* Returns 0 if a report has no problems, or ERR_UNAVAILABLE with the first. */
-int report_check(const struct json *report, struct err *e);
-/* The same for this machine, which also has to be attested if the fleet requires that. */
+/* Does report_check for this machine, which also has to be attested if the fleet requires that. */
 int report_check_self(struct fleet *f, struct err *e);
 /* A plan's last step, which passes once this machine has no problem. A vault that is unsealed by
  * hand may still be sealed on a server that joins. */
@@ -44,7 +47,9 @@ struct report {
  * this machine's own agent does not respond, its report is made here. Returns an array in the
  * arena, in the roster's order. */
 struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n);
-/* The same for another path than that of the report, and with nothing made here. */
+/* The same for all machines, each of which also runs its probes. */
+struct report *report_gather_probed(struct fleet *f, size_t *ret_n);
+/* Does report_gather for another path than that of the report, and with nothing made here. */
 struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
                                   unsigned timeout_ms, size_t *ret_n);
 

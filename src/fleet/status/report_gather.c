@@ -17,6 +17,7 @@ struct gathering {
     pthread_mutex_t arena_lock;
     struct report *reports;
     const char *path;
+    const struct json *body;
     unsigned timeout_ms;
     size_t n;
     atomic_size_t next;
@@ -33,7 +34,8 @@ static void *ask_in_turn(void *ctx)
         struct err e = {0};
         fleet_init(&own);
         report->asked_s = fleet_now_s();
-        const int r = api_call(&own, report->machine, g->path, NULL, g->timeout_ms, &response, &e);
+        const int r =
+            api_call(&own, report->machine, g->path, g->body, g->timeout_ms, &response, &e);
         report->received_s = fleet_now_s();
         report->code = r;
         guard_correct_report(&own, report->machine, response);
@@ -47,11 +49,15 @@ static void *ask_in_turn(void *ctx)
     return NULL;
 }
 
-struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
-                                  unsigned timeout_ms, size_t *ret_n)
+static struct report *gather(struct fleet *f, enum role role, const char *path,
+                             const struct json *body, unsigned timeout_ms, size_t *ret_n)
 {
-    struct gathering g = {f, PTHREAD_MUTEX_INITIALIZER,
-                          arena_alloc(&f->a, f->roster.n * sizeof *g.reports), path, timeout_ms};
+    struct gathering g = {f,
+                          PTHREAD_MUTEX_INITIALIZER,
+                          arena_alloc(&f->a, f->roster.n * sizeof *g.reports),
+                          path,
+                          body,
+                          timeout_ms};
     pthread_t threads[THREADS_MAX];
     size_t started = 0;
 
@@ -69,14 +75,32 @@ struct report *report_gather_path(struct fleet *f, enum role role, const char *p
     return g.reports;
 }
 
-struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n)
+struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
+                                  unsigned timeout_ms, size_t *ret_n)
 {
-    struct report *reports = report_gather_path(f, role, "/v1/report", TIMEOUT_MS, ret_n);
+    return gather(f, role, path, NULL, timeout_ms, ret_n);
+}
 
+static struct report *gather_reports(struct fleet *f, enum role role, bool probe, size_t *ret_n)
+{
+    struct json *body = json_obj(&f->a);
+
+    json_set_cstr(body, "probe", json_bool(&f->a, probe));
+    struct report *reports = gather(f, role, "/v1/report", body, TIMEOUT_MS, ret_n);
     for (struct report *r = reports; r < reports + *ret_n; r++)
         if (!r->json && strcmp(r->machine->name, f->self.name) == 0) {
             r->json = report_make(f);
             r->received_s = fleet_now_s();
         }
     return reports;
+}
+
+struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n)
+{
+    return gather_reports(f, role, false, ret_n);
+}
+
+struct report *report_gather_probed(struct fleet *f, size_t *ret_n)
+{
+    return gather_reports(f, ROLE_WORKER, true, ret_n);
 }

@@ -14,10 +14,10 @@
 /* A read of etcd takes about eight round trips, so this allows for 300 ms between continents. */
 #define FIRST_READ_MS 2400
 
-/* A linearizable read needs the network, this machine's certificate, its user and a quorum. */
-static int read_etcd(struct fleet *f, unsigned timeout_ms, struct err *e)
+int report_connect_etcd(struct fleet *f, unsigned port, unsigned timeout_ms, struct kv **ret,
+                        struct err *e)
 {
-    const char *endpoints[] = {text_fmt(&f->a, "https://" LOOPBACK ":%d", PORT_ETCD_PROXY), NULL};
+    const char *endpoints[] = {text_url(&f->a, LOOPBACK, port), NULL};
     const char *file = identity_file(&f->a, identity_find("client"));
     const struct client_conf conf = {.endpoints = endpoints,
                                      .dial_timeout_ns = timeout_ms * NS_PER_MS,
@@ -25,9 +25,17 @@ static int read_etcd(struct fleet *f, unsigned timeout_ms, struct err *e)
                                      .cacert = CA_FILE,
                                      .cert = file,
                                      .key = file};
+
+    return kv_new(&conf, KV_V3, ret, e);
+}
+
+/* A linearizable read needs the network, this machine's certificate, its user and a quorum. */
+static int read_etcd(struct fleet *f, unsigned timeout_ms, struct err *e)
+{
     cleanup_free struct key_entry *entry = NULL;
     struct kv *kv = NULL;
-    const int r = kv_new(&conf, KV_V3, &kv, e) ?: kv_get(kv, SLICE_LIT("/shared/"), &entry, e);
+    const int r = report_connect_etcd(f, PORT_ETCD_PROXY, timeout_ms, &kv, e)
+                      ?: kv_get(kv, SLICE_LIT("/shared/"), &entry, e);
 
     kv_free(kv);
     return r;

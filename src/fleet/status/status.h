@@ -15,6 +15,7 @@
 #define CHECK_PREFIX "/stead/checks/"
 /* Times are read in whole seconds, and a clock that is set by NTP is far nearer than this. */
 #define CLOCK_SKEW_MAX_S 5
+#define ASK_DOCTOR       "Type 'stead doctor' there."
 
 /* These are also the exit statuses of `stead status`. */
 enum health { HEALTH_GOOD, HEALTH_DEGRADED, HEALTH_DOWN };
@@ -42,6 +43,14 @@ extern const char *const status_check_states[];
 /* Prints the whole object. Unless all is set, its length does not depend on the number of workers.
  */
 void status_print(struct arena *a, const struct json *status, bool all, FILE *out);
+
+/* Each returns what is wrong in that part of a report, as an array of objects with "text", "advice"
+ * and "unknown". That is true of something that could not be checked. */
+struct json *status_find_in_probes(struct arena *a, const struct json *report);
+struct json *status_find_in_apps(struct arena *a, const struct json *report);
+struct json *status_find_in_disks(struct arena *a, const struct report *r);
+/* A state that this release does not know is PROBE_UNKNOWN. */
+enum probe_state status_probe_state(const struct json *report, enum probe_kind kind);
 
 /* Says what to do about one of a report's problems, or returns NULL if that takes more checks. */
 const char *status_advice(const char *problem);

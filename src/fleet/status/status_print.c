@@ -90,6 +90,34 @@ static void print_etcd(const struct screen *s)
     fprintf(s->out, "\n");
 }
 
+/* Each kind shows its worst state on any machine. */
+static void print_probes(const struct screen *s)
+{
+    const struct json *machines = json_get(s->status, "machines");
+    struct json *untried = json_arr(s->a);
+    const char *line = "";
+
+    for (size_t i = 0; i < PROBE_KINDS; i++) {
+        const char *worst = "";
+        json_each (m, machines) {
+            const char *state = text_member(s->a, json_get(m, "probes"), probe_names[i]);
+            if (*state && (!*worst || strcmp(worst, "ok") == 0 || strcmp(state, "failed") == 0))
+                worst = state;
+        }
+        if (*worst)
+            line = text_join(s->a, line, ", ", text_fmt(s->a, "%s %s", probe_names[i], worst));
+    }
+    json_each (m, machines)
+        if (!json_get(m, "probes") || !json_get(m, "probes")->n)
+            json_add(untried, json_cstr(s->a, word(s, m, "name")));
+    if (untried->n)
+        line = text_join(
+            s->a, line, "; ",
+            text_fmt(s->a, "unknown on %s",
+                     untried->n == 1 ? list(s, untried) : plural(s, untried->n, "machine")));
+    fprintf(s->out, "probes        %s\n", line);
+}
+
 static void print_summary(const struct screen *s)
 {
     const struct json *vault = json_get(s->status, "vault"), *sealed = json_get(vault, "sealed");
@@ -106,6 +134,7 @@ static void print_summary(const struct screen *s)
                 json_get_bool(vault, "serves", false) ? "active node unknown" : "NO ACTIVE NODE");
     fprintf(s->out, "%s%s\n", sealed->n ? ", SEALED on " : "", list(s, sealed));
     fprintf(s->out, "pods          %s running\n", count(s, s->status, "pods"));
+    print_probes(s);
     json_each (lock, locks) {
         const char *age = status_span(s->a, from_now_s(s, lock, "since_s"));
         json_add(holders, json_get_i64(lock, "since_s", 0)

@@ -1,0 +1,85 @@
+#include "fleet/status/apps.h"
+
+#include "base/clock.h"
+#include "fleet/client/unit.h"
+#include "fleet/kubernetes.h"
+#include "fleet/service.h"
+#include "fleet/status/pods.h"
+
+/* With 1,000 Nodes, the API servers get 33 requests a second, which their caches serve. */
+#define PERIOD_NS (30 * NS_PER_S)
+
+static int list_pods(struct fleet *f, struct app_list *list, struct err *e)
+{
+    struct json *pods = NULL, *uuids = NULL, *containers = json_obj(&f->a);
+    const int r = kubernetes_list_own_pods(f, &pods, e) ?: pods_list(f, &uuids, e);
+
+    if (r < 0)
+        return r;
+    json_each (uuid, uuids) {
+        struct json *running = NULL;
+        int64_t pid;
+        if (pod_describe(f, text_copy(&f->a, uuid->text), &running, &pid) < 0)
+            continue;
+        json_each (app, json_get(running, "apps"))
+            json_set(containers, json_get_str(app, "name"), json_null(&f->a));
+    }
+    json_each (pod, json_get(pods, "items"))
+        app_add_pod(&f->a, list, pod, containers, fleet_now_s());
+    return 0;
+}
+
+static const char *read_epoch(struct fleet *f)
+{
+    const char *ids = "", *id;
+
+    for (const struct service *s = services; s->name; s++)
+        if (s->unit && service_applies(f, s) &&
+            unit_show(f, s->unit, "InvocationID", &id, NULL) == 0)
+            ids = text_join(&f->a, ids, " ", id);
+    return text_sha256(&f->a, ids);
+}
+
+void apps_observe(struct fleet *f, bool ask_kubernetes, struct facts *facts)
+{
+    struct app_list list = {0};
+    struct json *served = NULL;
+    struct err e = {0};
+    const char *text;
+
+    if (f->stage != STAGE_MEMBER)
+        return;
+    cleanup_close int lock = fleet_lock("apps", 0, &e);
+    if (fleet_read_file(f, APPS_FILE, &text, NULL) < 0 ||
+        json_parse_object(&f->a, slice_str(text), &served, NULL) < 0)
+        served = NULL;
+    int r = apps_list_units(f, served, &list, &e);
+    if (r == 0 && settings_have_kubernetes(&f->roster.settings))
+        r = ask_kubernetes ? list_pods(f, &list, &e)
+                           : err_say(&e, ERR_UNAVAILABLE, "Kubernetes was not asked");
+    served = app_await(&f->a, &list, r == 0, served, list.n || r < 0 ? read_epoch(f) : "");
+    json_sort(served);
+    /* A full disk is reported by itself, and the daemon for updates leaves the file to the agent.
+     */
+    if (lock >= 0)
+        (void)fleet_write_file(f, APPS_FILE, text_copy(&f->a, json_text(&f->a, served)), 0600, NULL,
+                               NULL);
+    facts->apps = list.v;
+    facts->n_apps = list.n;
+    facts->apps_failure = r < 0 ? text_fmt(&f->a, "%s", e.msg) : NULL;
+}
+
+void apps_remember(struct fleet *f)
+{
+    apps_observe(f, true, &(struct facts){0});
+}
+
+void apps_remember_if_due(struct fleet *f)
+{
+    static uint64_t due_ns;
+
+    if (clock_mono_ns(&clock_system) < due_ns)
+        return;
+    apps_remember(f);
+    due_ns = clock_mono_ns(&clock_system) + PERIOD_NS;
+}

@@ -1,0 +1,90 @@
+/* What status and doctor make of the probes, applications and disks in a report. */
+#include "fleet/status/status.h"
+
+#define ABOUT_APP "'journalctl -u NAME' there or 'kubectl describe pod' says why."
+
+static const struct {
+    const char *what, *advice;
+} probes[PROBE_KINDS] = {
+    [PROBE_WRITE] = {"a write to etcd",
+                     "Check the servers' disks, and 'journalctl -u stead-etcd' on them."},
+    [PROBE_SECRET] =
+        {"reading a secret",
+         "See 'journalctl -u stead-vault' on the servers. 'stead doctor' tries again at once."},
+    [PROBE_NAME] = {"a pod's look-up of a name",
+                    "The machine's firewall must accept port 53 from the pods' network."},
+    [PROBE_PACKET] = {"a pod's connection to another machine",
+                      "Both firewalls must forward the pods' network, and accept flannel's port."},
+    [PROBE_BALANCER] = {"a request to the load balancer",
+                        "'journalctl -u stead-vulcand' there has its log."},
+};
+
+static void add(struct arena *a, struct json *list, bool unknown, const char *text,
+                const char *advice)
+{
+    struct json *item = text_object(
+        a, "text", unknown ? text_fmt(a, "not checked: %s", text) : text, "advice", advice, NULL);
+
+    json_set_cstr(item, "unknown", json_bool(a, unknown));
+    json_add(list, item);
+}
+
+enum probe_state status_probe_state(const struct json *report, enum probe_kind kind)
+{
+    const struct json *probe = json_get(json_get(report, "probes"), probe_names[kind]);
+    const struct slice state = json_get_str(probe, "state");
+
+    if (slice_eq_str(state, probe_state_names[PROBE_OK]))
+        return PROBE_OK;
+    if (slice_eq_str(state, probe_state_names[PROBE_FAILED]))
+        return PROBE_FAILED;
+    return probe ? PROBE_UNKNOWN : PROBE_NONE;
+}
+
+struct json *status_find_in_probes(struct arena *a, const struct json *report)
+{
+    struct json *list = json_arr(a);
+
+    for (enum probe_kind i = 0; i < PROBE_KINDS; i++) {
+        const struct json *probe = json_get(json_get(report, "probes"), probe_names[i]);
+        const char *why = status_clean(a, json_get_str(probe, "why"));
+        const enum probe_state state = status_probe_state(report, i);
+        if (state == PROBE_FAILED)
+            add(a, list, false, text_fmt(a, "%s fails: %s", probes[i].what, why), probes[i].advice);
+        else if (state == PROBE_UNKNOWN)
+            add(a, list, true, text_fmt(a, "%s: %s", probes[i].what, why), "");
+    }
+    return list;
+}
+
+struct json *status_find_in_apps(struct arena *a, const struct json *report)
+{
+    const char *error = status_clean(a, json_get_str(report, "apps_error"));
+    struct json *list = json_arr(a);
+
+    json_each (app, json_get(report, "apps_failing"))
+        add(a, list, false, status_clean(a, app->text), ABOUT_APP);
+    if (*error)
+        add(a, list, true, text_fmt(a, "the applications: %s", error), "");
+    return list;
+}
+
+struct json *status_find_in_disks(struct arena *a, const struct report *r)
+{
+    struct json *list = json_arr(a);
+
+    for (size_t i = r->machine->role == ROLE_SERVER ? DISK_ETCD : DISK_RKT; i < DISK_KINDS; i++) {
+        const char *name = disk_names[i];
+        const struct json *disk =
+            i == DISK_ETCD ? r->json : json_get(json_get(r->json, "disks"), name);
+        if (json_get(disk, "disk_free") && json_get_i64(disk, "disk_free", 0) < (int64_t)SPACE_MIN)
+            add(a, list, false, text_fmt(a, "the disk of %s is full, or nearly so", name),
+                ASK_DOCTOR);
+        if (json_get(disk, "disk_error"))
+            add(a, list, false,
+                text_fmt(a, "the disk of %s cannot be checked: %s", name,
+                         status_clean(a, json_get_str(disk, "disk_error"))),
+                i == DISK_ETCD ? "Check data-dir in /etc/stead/etcd.yaml there." : ASK_DOCTOR);
+    }
+    return list;
+}

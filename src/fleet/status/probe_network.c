@@ -1,0 +1,163 @@
+/* The probes from inside a pod. */
+#include "fleet/status/probe.h"
+
+#include <poll.h>
+
+#include "fleet/client/api.h"
+#include "fleet/service.h"
+#include "fleet/status/probe_pod.h"
+#include "net/subnet_env.h"
+#include "wire/dns/message.h"
+
+/* It has the pod that was reached last, so that usually no other agent is asked. */
+#define PEER_FILE RUN_DIR "/probe-peer"
+/* One peer that responds is enough. The limit keeps the fleet's cost linear. */
+#define PEERS_MAX 3
+#define QUERIES   2
+#define PORT_DNS  53
+
+static int wait_for(int fd, short event, uint64_t deadline_ns)
+{
+    const unsigned left_ms = probe_left_ms(deadline_ns);
+    int error = ETIMEDOUT;
+    socklen_t size = sizeof error;
+
+    if (poll(&(struct pollfd){fd, event}, 1, (int)MIN(left_ms, PROBE_ATTEMPT_MS)) > 0 &&
+        getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) < 0)
+        return -errno;
+    return -error;
+}
+
+static struct dns_name own_domain(struct fleet *f, const struct service *skydns)
+{
+    struct dns_name name = {0};
+    const char *text = "";
+
+    (void)fleet_read_file(f, skydns->path, &text, NULL);
+    const struct slice set = merge_get(MERGE_ENV, slice_str(text), SLICE_LIT("SKYDNS_DOMAIN"));
+    if (dns_name_parse(slice_trim(set, "\"' \t\r\n"), &name) < 0)
+        (void)dns_name_parse(SLICE_LIT("skydns.local"), &name);
+    return name;
+}
+
+/* Returns the response's code, or a negated errno. */
+static int look_up(struct fleet *f, int fd, const struct dns_name *name, uint64_t deadline_ns)
+{
+    struct dns_message m = {
+        .flags = DNS_RD, .name = dns_name_slice(name), .type = DNS_SOA, .class = DNS_IN};
+    uint8_t bytes[DNS_UDP_MIN];
+    const int r = send(fd, bytes, dns_write(&m, bytes, sizeof bytes), 0) < 0
+                      ? -errno
+                      : wait_for(fd, POLLIN, deadline_ns);
+
+    if (r < 0)
+        return r;
+    const ssize_t n = recv(fd, bytes, sizeof bytes, 0);
+    return n < 0 ? -errno : dns_read(&f->a, slice_of(bytes, (size_t)n), &m) ?: m.rcode;
+}
+
+enum probe_state probe_name(struct fleet *f, uint64_t deadline_ns, struct err *e)
+{
+    const struct service *skydns = service_find("skydns");
+    const char *where = text_host_port(&f->a, f->self.address, PORT_DNS);
+    struct ip server = {0}, own;
+
+    if (!service_applies(f, skydns) || !probe_pod_applies(f))
+        return PROBE_NONE;
+    (void)ip_parse(slice_str(f->self.address), &server);
+    cleanup_close int fd = probe_pod_socket(f, server.family, SOCK_DGRAM, &own, e);
+    if (fd < 0)
+        return PROBE_UNKNOWN;
+    const union probe_address to = probe_address_of(server, PORT_DNS);
+    const struct dns_name domain = own_domain(f, skydns);
+    int r = connect(fd, &to.any, sizeof to) < 0 ? -errno : -ETIMEDOUT;
+    for (int i = 0; i < QUERIES && r == -ETIMEDOUT; i++)
+        r = look_up(f, fd, &domain, deadline_ns);
+    if (r == DNS_NOERROR || r == DNS_NXDOMAIN)
+        return PROBE_OK;
+    if (r < 0)
+        err_set(e, r, "ask %s", where);
+    else
+        err_say(e, ERR_UNAVAILABLE, "%s responds with the error %d", where, r);
+    return PROBE_FAILED;
+}
+
+/* A peer must not be able to direct this machine to an address outside the pods' network. */
+static bool is_remote_pod(struct fleet *f, const struct ip *ip)
+{
+    const size_t family = ip->family == AF_INET6;
+    struct subnet_env env = {0};
+    const char *text;
+
+    return fleet_read_file(f, SUBNET_ENV_PATH, &text, NULL) == 0 &&
+           subnet_env_parse(slice_str(text), &env, &(struct err){0}) == 0 &&
+           cidr_contains(&env.networks[family][0], ip) && !cidr_contains(&env.subnet[family], ip);
+}
+
+static enum probe_state connect_to_pod(struct fleet *f, const char *address, uint64_t deadline_ns,
+                                       struct err *e)
+{
+    struct ip peer, own;
+
+    if (ip_parse(slice_str(address), &peer) < 0 || !is_remote_pod(f, &peer)) {
+        err_say(e, ERR_MALFORMED, "its pod is in no other subnet of the pods' network");
+        return PROBE_UNKNOWN;
+    }
+    cleanup_close int fd = probe_pod_socket(f, peer.family, SOCK_STREAM, &own, e);
+    if (fd < 0)
+        return PROBE_UNKNOWN;
+    const union probe_address to = probe_address_of(peer, PROBE_POD_PORT);
+    const int r = connect(fd, &to.any, sizeof to) < 0 && errno != EINPROGRESS
+                      ? -errno
+                      : wait_for(fd, POLLOUT, deadline_ns);
+    if (r < 0) {
+        err_set(e, r, "connect to its pod");
+        return PROBE_FAILED;
+    }
+    (void)fleet_write_file(f, PEER_FILE, address, 0600, NULL, NULL);
+    return PROBE_OK;
+}
+
+/* A machine without rkt has no pod to connect to, and neither has one of release 0.3. */
+static enum probe_state try_peer(struct fleet *f, const struct machine *m, uint64_t deadline_ns,
+                                 struct err *e)
+{
+    struct json *pod = NULL;
+    const int r =
+        api_call(f, m, "/v1/probe-pod", NULL, probe_left_ms(deadline_ns) / 3 + 1, &pod, e);
+
+    if (r < 0)
+        return r == ERR_UNIMPLEMENTED ? PROBE_NONE : PROBE_UNKNOWN;
+    return connect_to_pod(f, text_member(&f->a, pod, "address"), deadline_ns, e);
+}
+
+enum probe_state probe_packet(struct fleet *f, uint64_t deadline_ns, struct err *e)
+{
+    const struct machine *own = roster_find_key(&f->roster, f->self.key);
+    const size_t first = own ? (size_t)(own - f->roster.machines) : 0;
+    enum probe_state worst = PROBE_NONE;
+    const char *last;
+    struct ip address;
+
+    if (!probe_pod_applies(f))
+        return PROBE_NONE;
+    cleanup_close int fd = probe_pod_socket(f, AF_INET, SOCK_DGRAM, &address, e);
+    if (fd < 0)
+        return PROBE_UNKNOWN;
+    if (fleet_read_file(f, PEER_FILE, &last, NULL) == 0 &&
+        connect_to_pod(f, last, deadline_ns, e) == PROBE_OK)
+        return PROBE_OK;
+    (void)fleet_remove_file(PEER_FILE, e);
+    for (size_t i = 1; i < f->roster.n && i <= PEERS_MAX; i++) {
+        const struct machine *m = &f->roster.machines[(first + i) % f->roster.n];
+        struct err why = {0};
+        const enum probe_state state = try_peer(f, m, deadline_ns, &why);
+        if (state == PROBE_OK)
+            return state;
+        if (state != PROBE_NONE && worst != PROBE_FAILED) {
+            worst = state;
+            err_say(e, ERR_UNAVAILABLE, "%s: %s", m->name, why.msg);
+        }
+    }
+    return worst;
+}

@@ -1,0 +1,249 @@
+/* Judges each machine by its own report. */
+#include "fleet/status/judge.h"
+
+#include <fnmatch.h>
+
+#include "fleet/identity.h"
+
+#define WORD_MAX 16 /* bytes of a foreign text in a column */
+/* An honest machine has fewer problems, and no machine runs as many pods. */
+#define PROBLEMS_PER_MACHINE_MAX 8
+#define PODS_MAX                 100000
+/* The reports are made at different moments, so a busy member always seems a little behind. */
+#define LAG_MAX       50000
+#define CA_END_SOON_S (90 * DAY_S)
+
+/* Returns when the machine's first certificate ends, or 0. */
+static int64_t certificates_end_s(const struct report *r)
+{
+    int64_t first = 0;
+
+    json_each (cert, json_get(r->json, "certificates"))
+        if (!first || number(cert, "end_s") < first)
+            first = number(cert, "end_s");
+    return first;
+}
+
+bool judge_has_ended_certificates(const struct judge *j, const struct report *r)
+{
+    return certificates_end_s(r) && certificates_end_s(r) <= j->now_s;
+}
+
+static bool holds_lock(const struct judge *j, const struct machine *m)
+{
+    json_each (lock, j->locks)
+        if (slice_eq_str(json_get_str(lock, "machine"), m->name))
+            return true;
+    return false;
+}
+
+static void add_problem(struct judge *j, struct json *row, const struct machine *m,
+                        const char *text, const char *advice)
+{
+    json_add(json_get(row, "problems"), json_cstr(j->a, text));
+    judge_add(j, j->problems, m, text, advice);
+}
+
+static void judge_silence(struct judge *j, struct json *row, const struct report *r)
+{
+    const char *text = "does not respond";
+    const char *advice = "Start it, or type 'stead doctor' there.";
+
+    set_text(j, row, "failure", status_clean(j->a, slice_str(r->failure)));
+    if (r->json) {
+        text = "the agent does not respond";
+        advice = ASK_DOCTOR;
+    } else if (r->code == ERR_USER_NOT_FOUND) {
+        text = "does not know this machine";
+        advice = "After a join, that passes within seconds. Otherwise type 'stead doctor' here.";
+    } else if (holds_lock(j, r->machine)) {
+        text = "does not respond, and holds the reboot lock";
+        advice = "It is probably rebooting.";
+    } else if (j->quorum) {
+        advice = "Start it, or type 'stead doctor' there. If it has died: 'stead remove NAME'.";
+    }
+    add_problem(j, row, r->machine, text, advice);
+}
+
+static bool follows_from_lost_quorum(const char *problem)
+{
+    return strcmp(problem, "etcd has no leader") == 0 ||
+           fnmatch("cannot reach etcd*", problem, 0) == 0;
+}
+
+static void judge_clock(struct judge *j, struct json *row, const struct report *r)
+{
+    const int64_t skew_s = status_excess_skew_s(*r, j->majority_ahead_s);
+
+    set_number(j, row, "clock_skew_s", status_clock_skew_s(r));
+    if (skew_s)
+        add_problem(j, row, r->machine,
+                    text_fmt(j->a, "its clock is %s %s that of %s", status_span(j->a, skew_s),
+                             skew_s > 0 ? "ahead of" : "behind",
+                             j->clocks_agree ? "most machines" : j->in->self->name),
+                    "'timedatectl' shows on each whether its clock is synchronized.");
+    json_each (cert, of_server(r, "certificates")) {
+        const struct identity *id = identity_find(status_clean(j->a, cert->key));
+        if (id && !id->kubernetes &&
+            number(cert, "end_s") > j->now_s + identity_lifetime_s(id, j->in->settings) + DAY_S)
+            judge_add(
+                j, j->notes, r->machine,
+                "has certificates that were issued with a date in the future",
+                "They expire late. Once all clocks are right, 'stead rotate-ca' replaces them.");
+    }
+}
+
+/* What could not be checked is a problem too, unless a known one accounts for it. */
+static void add_findings(struct judge *j, struct json *row, const struct report *r,
+                         const struct json *findings)
+{
+    const struct json *own = json_get(row, "problems");
+    const bool explained = own->n > 0;
+
+    json_each (item, findings)
+        if (own->n < PROBLEMS_PER_MACHINE_MAX &&
+            !(explained && json_get_bool(item, "unknown", false)))
+            add_problem(j, row, r->machine, text_member(j->a, item, "text"),
+                        text_member(j->a, item, "advice"));
+}
+
+static void judge_work(struct judge *j, struct json *row, const struct report *r)
+{
+    const struct json *starting = json_get(r->json, "apps_starting");
+    const struct json *findings = status_find_in_probes(j->a, r->json);
+    struct json *probes = add_member(row, "probes", json_obj(j->a));
+
+    for (enum probe_kind i = 0; i < PROBE_KINDS; i++)
+        if (status_probe_state(r->json, i) != PROBE_NONE)
+            set_text(j, probes, probe_names[i], probe_state_names[status_probe_state(r->json, i)]);
+    /* In an outage, they would push its cause off the screen. */
+    if (j->quorum && j->vault_serves)
+        add_findings(j, row, r, findings);
+    else
+        json_each (item, findings)
+            json_add(json_get(row, "problems"), json_str(j->a, json_get_str(item, "text")));
+    add_findings(j, row, r, status_find_in_apps(j->a, r->json));
+    if (starting && starting->first)
+        judge_add(j, j->notes, r->machine, status_clean(j->a, starting->first->text), "");
+}
+
+static void judge_report(struct judge *j, struct json *row, const struct report *r)
+{
+    const struct json *reported = json_get(r->json, "problems"), *own = json_get(row, "problems");
+    const struct slice round = json_get_str(r->json, "agent_problem");
+    const struct slice unattested = json_get_str(r->json, "attestation_problem");
+    const int64_t end_s = certificates_end_s(r);
+    const char *renewal = j->vault_serves ? ASK_DOCTOR : "They are renewed once vault is unsealed.";
+
+    if (!reported || reported->kind != JSON_ARR)
+        add_problem(j, row, r->machine, "its report cannot be read", ASK_DOCTOR);
+    /* They are renewed when two thirds of their life are left. */
+    if (judge_has_ended_certificates(j, r))
+        add_problem(j, row, r->machine, "certificates have ended", renewal);
+    else if (end_s && end_s - j->now_s < j->in->settings->cert_ttl_s / 3)
+        add_problem(j, row, r->machine, "certificates end soon, and have not been renewed",
+                    renewal);
+    json_each (problem, reported) {
+        const char *text = status_clean(j->a, problem->text);
+        if (own->n == PROBLEMS_PER_MACHINE_MAX)
+            break;
+        if (judge_has_ended_certificates(j, r) &&
+            fnmatch("the certificate of * has ended", text, 0) == 0)
+            continue;
+        if (!j->quorum && follows_from_lost_quorum(text))
+            json_add(json_get(row, "problems"), json_cstr(j->a, text));
+        else
+            add_problem(j, row, r->machine, text, status_advice(text) ?: ASK_DOCTOR);
+    }
+    add_findings(j, row, r, status_find_in_disks(j->a, r));
+    if (json_get_bool(r->json, "seal_fails", false))
+        add_problem(j, row, r->machine, "vault would not unseal by itself after a restart",
+                    "'journalctl -u stead-vault' there has the cause.");
+    if (json_get_bool(r->json, "attestation_refused", false))
+        add_problem(j, row, r->machine,
+                    text_fmt(j->a, "is not attested: %s", status_clean(j->a, unattested)),
+                    ASK_DOCTOR);
+    /* Rounds fail as a consequence of most other problems. */
+    if (round.n && !own->n && j->quorum && j->vault_serves)
+        add_problem(j, row, r->machine,
+                    text_fmt(j->a, "the agent's work fails: %s", status_clean(j->a, round)),
+                    ASK_DOCTOR);
+    const char *warning = status_clean(j->a, json_get_str(r->json, "warning"));
+    if (*warning && !own->n && j->quorum)
+        add_problem(j, row, r->machine, warning, status_advice(warning) ?: ASK_DOCTOR);
+    judge_work(j, row, r);
+    judge_clock(j, row, r);
+    set_text(j, row, "version", status_clean_to(j->a, json_get_str(r->json, "version"), WORD_MAX));
+    if (!slice_eq_str(json_get_str(r->json, "version"), STEAD_VERSION))
+        judge_add(j, j->notes, r->machine, "runs another release than " STEAD_VERSION, "");
+    if (end_s)
+        set_number(j, row, "certificates_end_s", end_s);
+    if (json_get(r->json, "pods"))
+        set_number(j, row, "pods", MIN(number(r->json, "pods"), PODS_MAX));
+}
+
+static void describe_server(struct judge *j, struct json *row, const struct report *r)
+{
+    const struct json *etcd = of_server(r, "etcd");
+    const char *state = r == j->leader ? "leader" : "follower";
+
+    if (!status_knows_leader(r))
+        state = etcd ? "no leader" : "down";
+    else if (json_get_bool(etcd, "learner", false))
+        state = "learner";
+    set_text(j, row, "etcd", state);
+    set_text(j, row, "vault", status_clean_to(j->a, json_get_str(r->json, "vault"), WORD_MAX));
+    if (!etcd || !j->leader)
+        return;
+    const int64_t lag =
+        number(of_server(j->leader, "etcd"), "applied_index") - number(etcd, "applied_index");
+    set_number(j, row, "lag", MAX(lag, 0));
+    if (lag > LAG_MAX)
+        judge_add(j, j->notes, r->machine, "etcd is far behind the leader",
+                  "If it does not catch up, type 'stead doctor' there.");
+}
+
+static struct json *judge_machine(struct judge *j, const struct report *r)
+{
+    const struct machine *m = r->machine;
+    struct json *row = text_object(j->a, "name", m->name, "address", m->address, "role",
+                                   role_names[m->role], NULL);
+    const struct json *problems = add_member(row, "problems", json_arr(j->a));
+
+    if (m->removing)
+        add_problem(j, row, m, "its removal has not finished",
+                    "The servers complete it while etcd has a quorum and vault is unsealed.");
+    else if (r->failure)
+        judge_silence(j, row, r);
+    if (r->json)
+        judge_report(j, row, r);
+    if (r->json && m->role == ROLE_SERVER)
+        describe_server(j, row, r);
+    set_text(j, row, "state", !r->json ? "unreachable" : problems->n ? "degraded" : "healthy");
+    return row;
+}
+
+/* The servers come first, so that no worker can push their problems off the screen. */
+void judge_machines(struct judge *j)
+{
+    static const enum role order[] = {ROLE_SERVER, ROLE_WORKER};
+    struct json *rows = add_member(j->status, "machines", json_arr(j->a));
+    int64_t pods = 0, first_s = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(order); i++)
+        for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++)
+            if (r->machine->role == order[i])
+                json_add(rows, judge_machine(j, r));
+    json_each (row, rows) {
+        const int64_t end_s = number(row, "certificates_end_s");
+        pods += number(row, "pods");
+        if (end_s && (!first_s || end_s < first_s))
+            first_s = end_s;
+    }
+    set_number(j, j->status, "pods", pods);
+    set_number(j, j->status, "certificates_end_s", first_s);
+    set_number(j, j->status, "ca_end_s", j->in->ca_end_s);
+    if (j->in->ca_end_s && j->in->ca_end_s - j->now_s < CA_END_SOON_S)
+        judge_add(j, j->problems, NULL, "the certificate authority is near its end, or past it",
+                  "Type 'stead rotate-ca' on a server.");
+}

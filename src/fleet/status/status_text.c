@@ -1,0 +1,69 @@
+/* Foreign texts, spans of time and advice, as status and doctor print them. */
+#include "fleet/status/judge.h"
+
+#include <fnmatch.h>
+
+#define TEXT_MAX                 200 /* bytes of a foreign text: two or three lines of a screen */
+#define RENEWED_IF_DATE_IS_RIGHT "If the date is right, it is renewed once vault is unsealed."
+
+const char *status_clean_to(struct arena *a, struct slice foreign, size_t max)
+{
+    return text_fmt(a, "%s%s", text_ascii(a, foreign, max), max < foreign.n ? "..." : "");
+}
+
+const char *status_clean(struct arena *a, struct slice foreign)
+{
+    return status_clean_to(a, foreign, TEXT_MAX);
+}
+
+const char *status_span(struct arena *a, int64_t s)
+{
+    static const struct {
+        int64_t s;
+        const char *name;
+    } units[] = {{365 * DAY_S, "years"}, {DAY_S, "days"}, {HOUR_S, "h"}, {60, "min"}, {1, "s"}};
+    size_t i = 0;
+
+    s = s < 0 ? -s : s;
+    while (i + 1 < ARRAY_LEN(units) && s < 2 * units[i].s)
+        i++;
+    return text_fmt(a, "%" PRId64 " %s", s / units[i].s, units[i].name);
+}
+
+const char *status_advice(const char *problem)
+{
+    static const struct {
+        const char *pattern, *advice;
+    } table[] = {
+        {"waiting for the application *",
+         "Reboots and upgrades go on once it serves. To give it up, delete its pod, or type "
+         "'systemctl disable --now NAME; systemctl reset-failed NAME' there."},
+        {"*'s data is not *",
+         "See \"A server without its data\" in docs/guides/troubleshooting.md."},
+        {"* is a second cluster*",
+         "See \"A server without its data\" in docs/guides/troubleshooting.md."},
+        {"flanneld reports: *", "'journalctl -u stead-flanneld' there has its log."},
+        {"vulcand reports: *",
+         "See \"TLS on the load balancer\" in docs/guides/troubleshooting.md."},
+        {"vault is sealed", "Type 'stead unseal' on a server."},
+        {"the certificate of * has ended", RENEWED_IF_DATE_IS_RIGHT},
+        {PROBLEM_NOT_YET_VALID, RENEWED_IF_DATE_IS_RIGHT},
+        {"cannot reach *",
+         "If the servers are healthy, check the firewall, and 'stead doctor' there."},
+        {"* serves stale data: *",
+         "It catches up by itself once that is mended; its journal has more."},
+        {"vault could not take over, because it is cut off*",
+         "'journalctl -u stead-vault' there has the cause."},
+        {"vault has no active node", "It needs etcd's quorum, or with Raft most nodes unsealed."},
+        {"*cannot write its audit log",
+         "Check the log's directory and its disk there, and 'journalctl -u stead-vault'."},
+        {"etcd has an alarm: *NOSPACE*", "Compact, defragment and disarm it, as in "
+                                         "docs/guides/troubleshooting.md, \"When etcd is full\"."},
+        {"etcd has an alarm: *", "See \"When members fail\" in docs/guides/cluster.md."},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(table); i++)
+        if (fnmatch(table[i].pattern, problem, 0) == 0)
+            return table[i].advice;
+    return NULL;
+}

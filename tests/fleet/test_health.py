@@ -1,0 +1,124 @@
+"""The probes of `stead status`, and the applications that a restart waits for. The tests build on each other."""
+import json
+
+import pytest
+
+from harness.fleet import found, refusal
+from harness.machines import Machines
+
+pytestmark = pytest.mark.slow
+
+LEASES = "grep -rl stead-probe /var/lib/cni/networks | wc -l"
+# The pod listens only once the file /run/gate/open exists, which a reboot removes.
+UNIT = """[Unit]
+After=stead-fleet.service stead-flanneld.service
+StartLimitIntervalSec=0
+[Service]
+ExecStartPre=mkdir -p /run/gate
+ExecStart=stead announce --drain 0s --name %N.skydns.local --port 80 stead rkt run --service=%N --net=pods \\
+    --volume gate,kind=host,source=/run/gate --mount volume=gate,target=/gate example.com/box -- sh -c '{}'
+KillMode=mixed
+Restart=always
+RestartSec=5
+[Install]
+WantedBy=multi-user.target
+"""
+WEB = "until test -e /gate/open; do /busybox sleep 0.1; done; exec /busybox httpd -f"
+
+
+@pytest.fixture(scope="module")
+def fleet():
+    with Machines() as machines:
+        yield found(machines, "a", "w", ["--services=flannel,skydns,vulcand"])
+
+
+def probes(server, status):
+    seen = json.loads(server.sh("stead status --json", status=status))
+    return {f"{m['name']} {kind}": state for m in seen["machines"] for kind, state in m["probes"].items()}
+
+
+def not_ok(server):
+    return {name: state for name, state in probes(server, 1).items() if state != "ok"}
+
+
+def test_probes_pass_and_leave_no_token_or_pod(fleet):
+    made, a, w = fleet
+    tokens = made.vault(a, "list auth/token/accessors")
+    a.until("stead status")
+    assert list(probes(a, 0).values()) == ["ok"] * 9
+    assert made.vault(a, "list auth/token/accessors") == tokens
+    assert w.sh("stead rkt list --no-legend") == ""
+
+
+def test_a_firewall_that_drops_the_pods_packets_is_seen_but_holds_no_reboot(fleet):
+    _, a, w = fleet
+    w.sh("""nft 'table inet t { chain f { type filter hook forward priority 0; drop; }
+        chain i { type filter hook input priority 0; iifname cni0 udp dport 53 drop; }; }'""")
+    try:
+        assert not_ok(a) == dict.fromkeys(["a packet", "w packet", "w name"], "failed")
+        assert "a pod's connection to another machine fails" in w.sh("stead doctor", status=1)
+        a.sh("stead ready")
+    finally:
+        w.sh("nft delete table inet t")
+
+
+def test_a_refused_secret_a_closed_balancer_and_a_missing_pod_are_not_healthy(fleet):
+    made, a, w = fleet
+    policy = made.vault(a, "policy read stead-machines")
+    made.vault(a, "policy write stead-machines -", stdin='path "secret/data/machines/w/*" { capabilities = ["deny"] }')
+    a.sh("nft 'table inet t { chain i { type filter hook input priority 0; tcp dport 8181 reject with tcp reset; }; }'")
+    w.sh("mv /etc/rkt/net.d/10-pods.conf /root")
+    try:
+        assert "reading a secret fails" in w.sh("stead doctor", status=1)
+        assert not_ok(a) == {"w secret": "failed", "a balancer": "failed", **dict.fromkeys(["a packet", "w packet", "w name"], "unknown")}
+    finally:
+        made.vault(a, "policy write stead-machines -", stdin=policy)
+        a.sh("nft delete table inet t")
+        w.sh("mv /root/10-pods.conf /etc/rkt/net.d")
+    a.until("stead status")
+
+
+def test_a_reboot_waits_for_what_served_and_not_for_what_was_broken(fleet):
+    _, a, w = fleet
+    for name, script in ("web", WEB), ("broken", "exit 1"):
+        w.sh(f"cat >/etc/systemd/system/{name}.service", stdin=UNIT.format(script))
+    w.sh("""cd; mkdir image /run/gate; cp /bin/busybox image/; touch /run/gate/open
+        stead rkt image build --name=example.com/box --output=box.aci image /busybox
+        stead rkt fetch --insecure-options=image ./box.aci; systemctl enable --now web broken""")
+    a.until("stead status | grep 'PROBLEM  w: the application broken.service keeps restarting'")
+    w.until("stead ready --to-stop; grep web.service /var/lib/stead-fleet/apps.json")
+    w.reboot()
+    w.until("stead ready 2>&1 | grep 'waiting for the application web.service, which does not listen'")
+    assert "web.service" in refusal(a, "stead upgrade --skip a --timeout 2s")
+    w.sh("touch /run/gate/open; stead ready --wait 1m; busybox nslookup -type=a web.skydns.local 127.0.0.1")
+
+
+def test_an_application_that_was_stopped_is_no_problem_but_one_that_has_failed_is(fleet):
+    _, a, w = fleet
+    w.sh("systemctl disable --now web broken; systemctl restart stead-skydns; stead ready --wait 1m")
+    w.sh("systemd-run --unit plain stead announce --drain 0s --name p.skydns.local --address 127.0.0.1 --port 53 sleep 999")
+    w.until("stead ready; grep plain /var/lib/stead-fleet/apps.json")
+    w.sh("systemctl stop plain; systemctl is-failed plain")
+    said = a.sh("stead status", status=None)
+    assert "web.service" not in said and "plain.service" not in said
+    w.sh("systemctl reset-failed; ! systemd-run --wait --unit once stead rkt run --net=none example.com/box -- false")
+    assert "once.service has failed" in a.sh("stead status", status=1)
+    w.sh("systemctl reset-failed")
+
+
+def test_the_pod_keeps_one_address_over_a_power_cut_and_none_after_leaving(fleet):
+    _, a, w = fleet
+    w.poweroff()
+    w.boot()
+    a.until("stead status")
+    assert w.sh(LEASES) == "1"
+    w.sh("stead leave; test ! -e /var/lib/stead-fleet/apps.json; ! systemctl is-active stead-probe")
+    assert w.sh(LEASES) == "0"
+
+
+def test_a_write_fails_once_etcd_is_full(fleet):
+    made, a, w = fleet
+    made.join("worker", w)
+    a.until("stead status")
+    a.sh("echo 'quota-backend-bytes: 1' >>/etc/stead/etcd.yaml; systemctl restart stead-etcd")
+    w.until("stead doctor | grep 'a write to etcd fails.*space exceeded'")
