@@ -22,6 +22,7 @@
 #include "base/process.h"
 #include "base/rng.h"
 #include "etcd-client/v2.h"
+#include "net/unannounced.h"
 
 #define EXIT_USAGE 2
 /* A request or a check may take this long. It bounds the delay of a signal too. */
@@ -43,7 +44,7 @@ struct announcer {
     enum key_state keys;
     uint64_t wake_ns, delay_ns;
     pid_t child; /* 0 if there is no command */
-    int signals, stop_signal;
+    int signals, stop_signal, mark;
     struct err failure; /* the last one that was logged, if it lasts */
     bool gave_up;       /* The command was stopped because it cannot be announced. */
 };
@@ -199,6 +200,7 @@ static void tick(struct announcer *a)
     }
     if (r == 0)
         r = serve(a, &e);
+    unannounced_set(&a->mark, r != 0);
     if (r == 0 && a->v2)
         warn_of_v2_keys(a);
     if (r < 0 && r != a->failure.code)
@@ -266,6 +268,7 @@ static int start(struct announcer *a, struct err *e)
         r = pod_init(&a->pod, c->command, e);
     if (r < 0)
         return r;
+    unannounced_set(&a->mark, true);
     unsetenv("ANNOUNCE_PASSWORD"); /* The command has no need of it. */
     (void)signal(SIGPIPE, SIG_IGN);
     a->signals = process_catch_signals(caught, ARRAY_LEN(caught), 0);
@@ -290,7 +293,7 @@ static void print_help(void)
 
 int main(int argc, char **argv)
 {
-    struct announcer a = {0};
+    struct announcer a = {.mark = -1};
     struct opt_set set;
     struct err e = {0};
     int status = 0;

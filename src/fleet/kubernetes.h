@@ -45,6 +45,8 @@ int kubernetes_follow_cas(struct fleet *f, struct err *e);
  * also in a fleet without Kubernetes, or ERR_UNAVAILABLE. */
 int kubernetes_check_api(struct fleet *f, const struct machine *server, struct err *e);
 int kubernetes_check_health(struct fleet *f, struct err *e);
+/* Gives the PodList of this machine's Node. It fails as kubernetes_add_node does. */
+int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e);
 
 /* Only servers make Nodes, so a machine that was removed cannot come back with a certificate that
  * has not ended yet. Both may be repeated, and do nothing in a fleet without Kubernetes. They

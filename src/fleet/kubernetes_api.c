@@ -147,6 +147,16 @@ int kubernetes_check_health(struct fleet *f, struct err *e)
     return r ?: check_healthz(f, "stead-kube-proxy", PORT_KUBE_PROXY_METRICS, e);
 }
 
+int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e)
+{
+    const char *path = text_fmt(
+        &f->a, "/api/v1/pods?resourceVersion=0&fieldSelector=spec.nodeName%%3D%s", f->self.name);
+    const struct https_request rq = {
+        .method = "GET", .path = path, .timeout_ms = HEALTH_TIMEOUT_MS};
+
+    return call(f, rq, 0, ret, e);
+}
+
 static int create_objects(struct fleet *f, void *ctx, struct err *e)
 {
     int r = 0;

@@ -5,6 +5,7 @@
 #include "fleet/client/api.h"
 #include "fleet/service.h"
 #include "fleet/vulcand.h"
+#include "fleet/status/apps.h"
 
 #define CHECK_WAIT_S 20 /* An election passes within this time, and a new vault gets its vote. */
 
@@ -48,9 +49,12 @@ static int take_down(struct fleet *f, const void *service, struct err *e)
 
 int leave_forget(struct fleet *f, const void *ctx, struct err *e)
 {
-    const int r = fleet_remove_file(CA_KEY_FILE, e) ?: fleet_remove_file(BACKUP_RECORD_FILE, e);
+    static const char *const files[] = {CA_KEY_FILE, BACKUP_RECORD_FILE, APPS_FILE, SEAL_KEY_FILE};
+    int r = 0;
 
-    return r ?: fleet_remove_file(SEAL_KEY_FILE, e) ?: cert_remove_all(f, e) ?: fleet_set_stage(f, STAGE_NONE, e);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
+        r = fleet_remove_file(files[i], e);
+    return r ?: cert_remove_all(f, e) ?: fleet_set_stage(f, STAGE_NONE, e);
 }
 
 void leave_plan_services(struct plan *p)

@@ -17,6 +17,7 @@ static const struct command *const commands[] = {
     &command_init,
     &command_join,
     &command_leave,
+    &command_probe_pod,
     &command_ready,
     &command_remove,
     &command_repair,

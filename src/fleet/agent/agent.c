@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/notify.h"
 #include "fleet/cmd/command.h"
+#include "fleet/status/apps.h"
 #include "fleet/client/host.h"
 #include "fleet/identity.h"
 #include "fleet/agent/reconcile.h"
@@ -126,6 +127,7 @@ static enum pool_next run_round(struct pool_job *work)
         if (job->first && f.self.role == ROLE_SERVER && unit_is_running(&f, VAULT_UNIT, &e) > 0)
             (void)unit_do(&f, UNIT_RELOAD, VAULT_UNIT, 1, &e);
         r = reconcile(&f, &job->confirmed, &e);
+        apps_remember_if_due(&f);
         /* Only the plots depend on it, and whoever asks for them gets the failure. */
         (void)usage_store_if_due(&f, &(struct err){0});
     }

@@ -14,6 +14,7 @@
 #include "fleet/update/rollout_server.h"
 #include "fleet/service.h"
 #include "fleet/trust/trust.h"
+#include "fleet/status/probe_pod.h"
 #include "fleet/client/unit.h"
 #include "fleet/status/usage_file.h"
 #include "fleet/client/vault.h"
@@ -37,7 +38,7 @@ static int roster(struct fleet *f, const struct request *rq, struct json **ret, 
 
 static int report(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
-    *ret = report_make(f);
+    *ret = json_get_bool(rq->body, "probe", false) ? report_make_probed(f) : report_make(f);
     json_set_cstr(*ret, "agent_problem", json_cstr(rq->a, rq->problem));
     json_set_cstr(*ret, "attestation_problem", json_cstr(rq->a, rq->unattested));
     json_set_cstr(*ret, "attestation_refused", json_bool(rq->a, rq->refused));
@@ -266,6 +267,11 @@ static int usage(struct fleet *f, const struct request *rq, struct json **ret, s
     return usage_measure(f, json_get_bool(rq->body, "pods", false), ret, e);
 }
 
+static int probe_pod(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return probe_pod_describe(f, ret, e);
+}
+
 static int pod_log(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     const char *text = "";
@@ -283,6 +289,7 @@ static const struct route routes[] = {
     {"/v1/leave", leave, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
     {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
+    {"/v1/probe-pod", probe_pod, CALLER_MACHINE, QUEUE_PODS},
     {"/v1/usage", usage, CALLER_SERVER, QUEUE_PODS},
     {"/v1/log", pod_log, CALLER_SERVER, QUEUE_PODS},
     {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},

@@ -38,7 +38,7 @@ int unit_check_system(struct err *e)
     return 0;
 }
 
-static int connect_systemd(unsigned timeout_s, sd_bus **ret)
+int unit_connect(unsigned timeout_s, sd_bus **ret)
 {
     int r = sd_bus_new(ret);
 
@@ -104,7 +104,7 @@ int unit_show(struct fleet *f, const char *unit, const char *property, const cha
 
     *ret = "";
     if (r >= 0)
-        r = geteuid() == 0 ? connect_systemd(QUERY_S, &bus) : sd_bus_open_system(&bus);
+        r = geteuid() == 0 ? unit_connect(QUERY_S, &bus) : sd_bus_open_system(&bus);
     r = r < 0 ? r : get_property(bus, path, SYSTEMD ".Unit", property, &reply);
     /* sd-bus gives EBADR for a property that the interface does not have. */
     if (r == -EBADR || r == -ENOENT)
@@ -171,7 +171,7 @@ static int run_job(struct fleet *f, enum unit_job job, const char *unit, bool wa
     cleanup_message sd_bus_message *reply = NULL;
     cleanup_error sd_bus_error error = SD_BUS_ERROR_NULL;
     const char *path = "", *result = "done";
-    int r = connect_systemd(timeout_s, &bus);
+    int r = unit_connect(timeout_s, &bus);
 
     if (r >= 0)
         r = sd_bus_call_method(bus, MANAGER, jobs[job].method, &error, &reply, "ss",
@@ -213,7 +213,7 @@ static int call_manager(struct err *e, const char *method, const char *types, ..
     cleanup_bus sd_bus *bus = NULL;
     cleanup_error sd_bus_error error = SD_BUS_ERROR_NULL;
     va_list ap;
-    int r = connect_systemd(UNIT_WAIT_S, &bus);
+    int r = unit_connect(UNIT_WAIT_S, &bus);
 
     va_start(ap, types);
     r = r < 0 ? r : sd_bus_call_methodv(bus, MANAGER, method, &error, NULL, types, ap);

@@ -10,6 +10,10 @@
 /* Returns 0, or ERR_CONFIG unless this process is root on a machine that systemd runs. */
 int unit_check_system(struct err *e);
 
+struct sd_bus;
+/* Connects to systemd. Returns what sd-bus does. The caller closes *ret, also after a failure. */
+int unit_connect(unsigned timeout_s, struct sd_bus **ret);
+
 /* Each does what systemctl's command of that name does. */
 enum unit_job {
     UNIT_START,

@@ -1,5 +1,6 @@
 #include "base/clock.h"
 #include "fleet/cmd/command.h"
+#include "fleet/status/apps.h"
 #include "fleet/status/report.h"
 #include "fleet/update/updater.h"
 #include "fleet/membership.h"
@@ -36,6 +37,8 @@ static int attempt(struct fleet *unused, void *to_stop, struct err *e)
 
     fleet_init(&f);
     int r = fleet_load_member(&f, ROLE_WORKER, e);
+    if (r == 0 && *(bool *)to_stop)
+        apps_remember(&f);
     r = r ?: *(bool *)to_stop ? membership_check_stop(&f, e) : report_check_self(&f, e);
     return r ?: check_no_trial(&f, e);
 }
@@ -50,7 +53,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
 const struct command command_ready = {
     "ready",
-    .help = "Exits with 0 if this machine's services are healthy, and otherwise says why not and "
+    .help = "Exits with 0 if this machine's services are healthy and the applications that served "
+            "before its last restart do so again. Otherwise it says why not and "
             "exits with 1. locksmithd runs it with --to-stop before a reboot, and without "
             "afterwards.\n",
     COMMAND_OPTIONS(table, struct options),
