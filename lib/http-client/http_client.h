@@ -29,6 +29,9 @@ struct http_client_conf {
     const char *server_name; /* Certificates must be for this name instead of the URL's host. */
     const char *unix_socket; /* Every request goes to this socket, whatever its URL's host. */
     bool wipe;               /* The buffers that are kept hold nothing of earlier calls. */
+    /* Connections to its family come from this IP address. It is borrowed, and may be NULL or "".
+     */
+    const char *source;
 };
 #define HTTP_CLIENT_IDLE 16
 

@@ -46,10 +46,20 @@ static void on_connect(uv_connect_t *req, int status)
     http_conn_begin(c);
 }
 
+static int bind_source(struct http_conn *c, int family)
+{
+    const char *source = c->client->conf.source ?: "";
+    struct sockaddr_storage from;
+    const int r = family == AF_INET ? uv_ip4_addr(source, 0, (struct sockaddr_in *)&from)
+                                    : uv_ip6_addr(source, 0, (struct sockaddr_in6 *)&from);
+
+    return r < 0 ? 0 : uv_tcp_bind(&c->tcp, (struct sockaddr *)&from, 0);
+}
+
 static void try_address(struct http_conn *c)
 {
     struct sockaddr *to = c->addr ? c->addr->ai_addr : (struct sockaddr *)&c->numeric;
-    int r = uv_tcp_connect(&c->connect, &c->tcp, to, on_connect);
+    int r = bind_source(c, to->sa_family) ?: uv_tcp_connect(&c->connect, &c->tcp, to, on_connect);
 
     c->state = CLIENT_CONNECT;
     if (r < 0)

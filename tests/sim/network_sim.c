@@ -246,8 +246,9 @@ static struct peers_question *ask(struct peers *p, uint64_t id, const char *meth
     return question_ask(p->node, id, method, path, body, timeout_ms, done, ctx);
 }
 
-static int members(struct machine *m, struct tls_context *tls, const char *url, uint32_t connect_ms,
-                   struct cluster *ret, uint64_t *ret_cluster_id, struct err *e)
+static int members(struct machine *m, struct tls_context *tls, const char *source, const char *url,
+                   uint32_t connect_ms, struct cluster *ret, uint64_t *ret_cluster_id,
+                   struct err *e)
 {
     struct node *asks = box_node(m);
     struct life *l = asks->life;

@@ -143,8 +143,10 @@ static char *join(char *const *urls)
 
 int peers_new(const struct peers_conf *conf, struct peers **ret, struct err *e)
 {
-    struct http_client_conf client = {
-        .loop = conf->loop, .tls = conf->tls, .idle_ms = PEER_SILENCE_MS - 1000};
+    struct http_client_conf client = {.loop = conf->loop,
+                                      .tls = conf->tls,
+                                      .idle_ms = PEER_SILENCE_MS - 1000,
+                                      .source = conf->source};
 
     if (access(conf->snap_dir, W_OK) < 0)
         return err_set(e, -errno, "write received snapshots to '%s'", conf->snap_dir);

@@ -31,6 +31,7 @@ struct peers_conf {
     struct tls_context *tls; /* a client's, of http1_only; borrowed; NULL: https:// is refused */
     uint64_t election_ms;    /* 0: 1000; how long a connection may take, and a second more */
     const char *snap_dir;    /* where received snapshots lie until they are taken; copied */
+    const char *source;      /* as in http_client_conf */
 
     bool (*is_removed)(void *ctx, uint64_t id); /* it may never speak again */
     /* For us, from a member who may speak; m is valid during the call. */

@@ -213,7 +213,9 @@ const struct opt etcd_options[] = {
     OPT_BOOL("socket-reuse-port", C, reuse_port,
              .help = "Let other processes of this user listen on the same ports."),
     OPT_LIST("feature-gates", C, feature_gates, .lenient = true, .arg = "NAME=BOOL,...",
-             .help = "CompactHashCheck=false ends that comparison; the others are fixed."),
+             .help = "CompactHashCheck=false ends that comparison. SetMemberLocalAddr=true "
+                     "connects to peers from the first IP address in --initial-advertise-peer-urls "
+                     "that is not loopback. The others are fixed."),
     OPT_BOOL(
         "memory-mlock", C, memory_mlock,
         .help =
@@ -233,6 +235,7 @@ const struct opt etcd_options[] = {
     OPT_BOOL("experimental-peer-skip-client-san-verification", C, peer_skip_source, .hidden = true),
     OPT_DURATION("experimental-warning-apply-duration", C, slow_apply_ns, .hidden = true),
     OPT_DURATION("experimental-warning-unary-request-duration", C, slow_call_ns, .hidden = true),
+    OPT_BOOL("experimental-set-member-localaddr", C, set_local_addr, .hidden = true),
     OPT_BOOL("experimental-memory-mlock", C, memory_mlock, .hidden = true),
     OPT_DURATION("experimental-corrupt-check-time", C, corrupt_check_ns, .hidden = true),
     OPT_DURATION("experimental-compact-hash-check-time", C, compact_check_ns, .hidden = true),
@@ -270,7 +273,6 @@ const struct opt etcd_options[] = {
     IGNORED("client-cert-file", NO_SELF_CALLS),
     IGNORED("client-key-file", NO_SELF_CALLS),
     IGNORED("discovery-proxy", DIRECT),
-    IGNORED("experimental-set-member-localaddr", DIRECT),
     IGNORED("experimental-enable-v2v3", NO_FEATURE),
     IGNORED("experimental-v3demo", NO_FEATURE),
     IGNORED("next-cluster-version-compatible", NO_FEATURE),

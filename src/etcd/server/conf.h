@@ -7,6 +7,7 @@
 
 #include "base/opt.h"
 #include "io/unix_socket.h"
+#include "net/ip.h"
 #include "wire/etcd_version.h"
 
 #define ETCD_CLUSTER_VERSION "3.6.0"
@@ -77,6 +78,8 @@ struct etcd_conf {
     bool initial_check;         /* as asked for; the comparison at the start is always on */
     uint64_t check_interval_ns; /* ours: how often the stored data is verified in the background; 0:
                                    never */
+    bool set_local_addr;
+    char peer_source[IP_TEXT]; /* Connections to peers come from this address, unless it is "". */
     char *config_file;
     bool version;
 };

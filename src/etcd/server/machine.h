@@ -65,8 +65,9 @@ struct network {
     void (*ask_cancel)(struct peers_question *q);
     void (*metrics)(const struct peers *p, struct buf *out); /* NULL: none */
     /* Asks the member at a peer URL who belongs to its cluster; blocks. */
-    int (*members)(struct machine *m, struct tls_context *tls, const char *url, uint32_t connect_ms,
-                   struct cluster *ret, uint64_t *ret_cluster_id, struct err *e);
+    int (*members)(struct machine *m, struct tls_context *tls, const char *source, const char *url,
+                   uint32_t connect_ms, struct cluster *ret, uint64_t *ret_cluster_id,
+                   struct err *e);
     bool (*urls_alike)(char *const *a, char *const *b); /* as server_urls_alike */
 };
 

@@ -466,9 +466,9 @@ int server_ask_dns(const struct etcd_conf *c, char **ret_list, char **ret_own, s
  * DNS; a name without an address is like itself only. */
 bool server_urls_alike(char *const *a, char *const *b);
 /* network.members of the real machine. */
-int server_ask_members(struct machine *m, struct tls_context *tls, const char *url,
-                       uint32_t connect_ms, struct cluster *ret, uint64_t *ret_cluster_id,
-                       struct err *e);
+int server_ask_members(struct machine *m, struct tls_context *tls, const char *source,
+                       const char *url, uint32_t connect_ms, struct cluster *ret,
+                       uint64_t *ret_cluster_id, struct err *e);
 
 /* server_propose.c */
 void server_propose_init(struct server *s);

@@ -57,12 +57,12 @@ static void on_stopped(void *ctx)
     *(bool *)ctx = true;
 }
 
-int server_ask_members(struct machine *m, struct tls_context *tls, const char *url,
-                       uint32_t connect_ms, struct cluster *ret, uint64_t *ret_cluster_id,
-                       struct err *e)
+int server_ask_members(struct machine *m, struct tls_context *tls, const char *source,
+                       const char *url, uint32_t connect_ms, struct cluster *ret,
+                       uint64_t *ret_cluster_id, struct err *e)
 {
-    struct http_client *client =
-        http_client_new(&(struct http_client_conf){.loop = machine_uv_loop(m), .tls = tls});
+    struct http_client *client = http_client_new(
+        &(struct http_client_conf){.loop = machine_uv_loop(m), .tls = tls, .source = source});
     cleanup_free char *page = xasprintf("%s/members", url);
     struct question q = {.r = ERR_UNAVAILABLE};
     struct http_ask ask = {.method = "GET",
@@ -148,7 +148,8 @@ static int match(struct server *s, const struct cluster *list, const struct memb
 static int join_at(struct server *s, const char *url, const struct cluster *list,
                    const struct member *self, struct err *e)
 {
-    int r = s->network->members(s->machine, s->peer_tls, url, JOIN_MS, &s->met, &s->cluster_id, e);
+    int r = s->network->members(s->machine, s->peer_tls, s->conf->peer_source, url, JOIN_MS,
+                                &s->met, &s->cluster_id, e);
 
     if (r == 0 && s->met.n == 0) /* it joined a moment ago, and has heard nothing yet */
         r = err_set(e, ERR_UNAVAILABLE, "'%s' does not know yet who belongs to the cluster", url);
@@ -222,8 +223,9 @@ static int check_not_begun(struct server *s, const struct cluster *list, struct 
     for (const struct member *m = list->members; m < list->members + list->n; m++) {
         struct cluster running = {0};
         uint64_t id;
-        if (m->id == s->member_id || s->network->members(s->machine, s->peer_tls, m->peer_urls[0],
-                                                         BEGIN_MS, &running, &id, NULL) < 0)
+        if (m->id == s->member_id ||
+            s->network->members(s->machine, s->peer_tls, s->conf->peer_source, m->peer_urls[0],
+                                BEGIN_MS, &running, &id, NULL) < 0)
             continue;
         int r = id == s->cluster_id ? check_founder(&running, s->member_id, e)
                                     : check_not_added(s, &running, e);

@@ -161,6 +161,7 @@ int server_peers_open(struct server *s, struct tls_context *tls, struct err *e)
                            .member_id = s->member_id,
                            .peer_urls = s->conf->initial_advertise_peer_urls,
                            .tls = tls,
+                           .source = s->conf->peer_source,
                            .election_ms = s->conf->election_ms,
                            .snap_dir = s->snap_dir,
                            .is_removed = is_removed,
