@@ -52,8 +52,9 @@ class Machine:
     def wait(self, old_boot_id="none"):
         self.verb("wait", old_boot_id)
 
-    def boot(self):
-        self.verb("boot")
+    def boot(self, address=None):
+        self.address = address or self.address
+        self.verb("boot", *([address] if address else []))
 
     def reboot(self):
         self.verb("reboot")
@@ -94,8 +95,9 @@ class Machines:
         machine.verb("boot", machine.address, *([] if servers else ["--no-servers"]))
         return machine
 
-    def boot_all(self, *names, servers=True):
-        addresses = [f"10.0.0.{self.count + 1 + i}" for i in range(len(names))]
+    def boot_all(self, *names, servers=True, prefix="10.0.0."):
+        """With the prefix "fd00::", the machines have only IPv6."""
+        addresses = [f"{prefix}{self.count + 1 + i}" for i in range(len(names))]
         with concurrent.futures.ThreadPoolExecutor(2 * os.cpu_count()) as pool:
             machines = [Machine(self.dir, name, address) for name, address in zip(names, addresses)]
             list(pool.map(lambda m: m.verb("boot", m.address, *([] if servers else ["--no-servers"])), machines))

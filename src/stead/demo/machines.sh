@@ -42,7 +42,8 @@ usage: stead-demo-machines VERB [ARGUMENT]...
                           (default: the caller)
   boot DIR NAME ADDRESS [--no-servers]
                           make a machine at ADDRESS/24 and boot it; stead-etcd
-                          and stead-vault are enabled unless --no-servers
+                          and stead-vault are enabled unless --no-servers;
+                          with an ADDRESS such as fd00::1, it has only IPv6
   boot DIR NAME [ADDRESS] boot a machine that is off
   run DIR NAME COMMAND... run a command in it as root
   ssh DIR NAME            start OpenSSH's server on it; root on any such machine
@@ -260,6 +261,7 @@ read_address() {
     local bytes
     read -r ADDRESS <"$MACHINE/address"
     IFS=. read -ra bytes <<<"$ADDRESS"
+    [[ $ADDRESS != *:* ]] || bytes=(0xfd "0x${ADDRESS:2:2}" 0 "${ADDRESS##*:}")
     printf -v LINK 'to-%02x%02x%02x%02x' "${bytes[@]}"
     printf -v MAC '02:01:%02x:%02x:%02x:%02x' "${bytes[@]}"
 }
@@ -279,11 +281,12 @@ make_machine() {
 
 # One boot, in a network namespace that is as new as after a real one. Its status is that of systemd-nspawn.
 run_nspawn() {
-    local gateway=${ADDRESS%.*}.$GATEWAY status=0
+    local gateway=${ADDRESS%.*}.$GATEWAY suffix=24 status=0
+    [[ $ADDRESS != *:* ]] || gateway=${ADDRESS%:*}:$GATEWAY suffix='64 nodad'
     ip netns add machine &&
-        ip address replace "$gateway/24" dev switch &&
+        ip -batch - <<<"address replace $gateway/$suffix dev switch" &&
         ip link add "$LINK" up master switch type veth peer name eth0 address "$MAC" netns machine &&
-        printf '%s\n' "address add $ADDRESS/24 dev eth0" 'link set eth0 up' "route add default via $gateway" |
+        printf '%s\n' "address add $ADDRESS/$suffix dev eth0" 'link set eth0 up' "route add default via $gateway" |
         ip -n machine -batch - || return
     # Pods need more capabilities than a container has by default, bpf(2) for their list of devices, and /proc/sys/net.
     (
@@ -428,10 +431,10 @@ verb_boot() {
         if [ "$word" = --no-servers ]; then
             [ ! -d "$MACHINE" ] || die "--no-servers is for a new machine, and $NAME exists"
             servers=()
-        elif [[ $word =~ ^($byte\.){3}$byte$ && ${word##*.} != @(0|$GATEWAY|255) ]]; then
+        elif [[ $word =~ ^(($byte\.){3}|fd[0-9a-f]{2}::)$byte$ && ${word##*[.:]} != @(0|$GATEWAY|255) ]]; then
             address=$word
         else
-            die "'$word' is no IPv4 address that ends in 1 to $((GATEWAY - 1))"
+            die "'$word' is no IPv4 address that ends in 1 to $((GATEWAY - 1)), nor one such as fd00::1"
         fi
     done
     ! is_on || die "$NAME is on already"
