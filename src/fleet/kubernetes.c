@@ -14,7 +14,7 @@
 #include "fleet/registry.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
-#include "net/ip.h"
+#include "fleet/core/pod_network.h"
 
 #define KUBECONFIG_DIR   "/etc/stead/kubernetes"
 #define ROOT_KUBECONFIG  "/root/.kube/config"
@@ -114,6 +114,9 @@ int kubernetes_choose(struct fleet *f, const char *dir, struct err *e)
     if (s->cert_ttl_s < CERT_TTL_MIN_S)
         return err_say(e, ERR_USAGE, "--kubernetes needs a --cert-ttl of at least %dm",
                        CERT_TTL_MIN_S / 60);
+    if (pod_network_of(s->pod_network, AF_INET6).ip.family)
+        return err_say(e, ERR_USAGE,
+                       "--kubernetes needs an IPv4 --address, and a --pod-network without IPv6");
     if (cidr_parse(slice_str(s->pod_network), &pods) < 0 ||
         cidr_parse(SLICE_LIT(KUBE_SERVICES), &services) < 0 || cidr_overlaps(&pods, &services))
         return err_say(

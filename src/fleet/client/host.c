@@ -3,21 +3,18 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <ifaddrs.h>
+#include <net/if.h>
+#include <net/route.h>
 
+#include <linux/in6.h> /* It has to follow libc's headers. */
+
+#include "fleet/core/address.h"
+#include "fleet/core/pod_network.h"
 #include "io/lookup.h"
-#include "net/ip.h"
 
-/* No route but the default one leads to this address of RFC 5737. */
-#define ELSEWHERE "203.0.113.1"
-
-static struct sockaddr_in socket_address(const char *address, unsigned port)
-{
-    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-    const int r = inet_pton(AF_INET, address, &sa.sin_addr);
-
-    assert(r == 1);
-    return sa;
-}
+/* No route but a default one leads to these addresses of RFC 5737 and RFC 3849. */
+#define ELSEWHERE    "203.0.113.1"
+#define ELSEWHERE_V6 "2001:db8:ffff::1"
 
 static const char *address_text(struct fleet *f, const struct sockaddr *sa)
 {
@@ -27,18 +24,38 @@ static const char *address_text(struct fleet *f, const struct sockaddr *sa)
     return text_fmt(&f->a, "%s", ip_text(&ip, text));
 }
 
-static int source_address(struct fleet *f, const char *towards, const char **ret, struct err *e)
+/* Returns NULL if there is no route. */
+static const char *source_address(struct fleet *f, const char *towards)
 {
-    struct sockaddr_in sa = socket_address(towards ?: ELSEWHERE, PORT_AGENT);
-    cleanup_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_storage sa = address_socket(towards, PORT_AGENT);
+    cleanup_close int fd = socket(sa.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    const int lasting = IPV6_PREFER_SRC_PUBLIC;
     socklen_t n = sizeof sa;
 
-    if (fd < 0 || connect(fd, (struct sockaddr *)&sa, n) < 0 ||
+    if (fd < 0)
+        return NULL;
+    /* A temporary address (RFC 8981) would be gone within days. */
+    if (sa.ss_family == AF_INET6)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_ADDR_PREFERENCES, &lasting, sizeof lasting);
+    if (connect(fd, (struct sockaddr *)&sa, n) < 0 ||
         getsockname(fd, (struct sockaddr *)&sa, &n) < 0)
+        return NULL;
+    return address_text(f, (struct sockaddr *)&sa);
+}
+
+int host_choose_address(struct fleet *f, const char *address, const char *towards, const char **ret,
+                        struct err *e)
+{
+    if (address)
+        *ret = address_canonical(&f->a, address);
+    else if (towards)
+        *ret = source_address(f, towards);
+    else
+        *ret = source_address(f, ELSEWHERE) ?: source_address(f, ELSEWHERE_V6);
+    if (!*ret)
         return err_say(e, ERR_CONFIG, "this machine has no %s%s: give its address with --address",
                        towards ? "route to " : "default route", towards ?: "");
-    *ret = address_text(f, (struct sockaddr *)&sa);
-    return 0;
+    return machine_check_address(*ret, e) ?: host_check_address(*ret, e);
 }
 
 int host_describe(struct fleet *f, const char *name, const char *address, const char *towards,
@@ -54,39 +71,91 @@ int host_describe(struct fleet *f, const char *name, const char *address, const 
     f->self.name = text_fmt(&f->a, "%s", name ?: host);
     if (machine_check_name(f->self.name, e) < 0)
         return err_say(e, ERR_USAGE, "'%s': %s; choose one with --name", f->self.name, e->msg);
-    f->self.address = address ? text_fmt(&f->a, "%s", address) : NULL;
-    const int r = address ? 0 : source_address(f, towards, &f->self.address, e);
-    return r ?: machine_check_address(f->self.address, e) ?: host_check_address(f->self.address, e);
+    return host_choose_address(f, address, towards, &f->self.address, e);
 }
 
-int host_check_address(const char *address, struct err *e)
+struct interface {
+    char name[IFNAMSIZ];
+    bool dual_stack;
+};
+
+/* An IPv4 address may have a label such as eth0:1 in place of its interface's name. */
+static struct slice interface_name(const struct ifaddrs *i)
+{
+    return slice_of(i->ifa_name, strcspn(i->ifa_name, ":"));
+}
+
+static int find_interface(const char *address, struct interface *ret, struct err *e)
 {
     struct ifaddrs *all;
     struct ip wanted = {0};
-    bool found = false;
 
+    *ret = (struct interface){0};
     if (getifaddrs(&all) < 0)
         return err_set(e, -errno, "list this machine's addresses");
     (void)ip_parse(slice_str(address), &wanted);
     for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
         const struct ip ip = ip_from_sockaddr(i->ifa_addr);
-        found |= ip.family && ip_eq(&ip, &wanted);
+        if (ip.family && ip_eq(&ip, &wanted))
+            (void)snprintf(ret->name, sizeof ret->name, "%.*s", (int)interface_name(i).n,
+                           i->ifa_name);
+    }
+    for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
+        const struct ip ip = ip_from_sockaddr(i->ifa_addr);
+        ret->dual_stack |= ip.family != wanted.family && address_is_reachable(&ip) &&
+                           slice_eq_str(interface_name(i), ret->name);
     }
     freeifaddrs(all);
-    return found ? 0 : err_say(e, ERR_CONFIG, "no interface of this machine has %s", address);
+    return *ret->name ? 0 : err_say(e, ERR_CONFIG, "no interface of this machine has %s", address);
 }
 
-int host_check_source(struct fleet *f, const char *towards, struct err *e)
+int host_check_address(const char *address, struct err *e)
 {
-    const char *source = "";
-    const int r = source_address(f, towards, &source, e);
+    struct interface unused;
 
-    if (r < 0 || strcmp(source, f->self.address) == 0)
-        return r;
-    return err_say(e, ERR_CONFIG,
-                   "this machine reaches %s from %s, so etcd there would refuse it as %s: leave "
-                   "out --address, or make that address the 'src' of the route to the servers",
-                   towards, source, f->self.address);
+    return find_interface(address, &unused, e);
+}
+
+/* The first pod turns forwarding on. The kernel then drops the default routes that it has from
+ * router advertisements, unless accept_ra is 2. */
+static int check_advertised_routes(struct fleet *f, struct err *e)
+{
+    const unsigned long advertised = RTF_ADDRCONF | RTF_DEFAULT;
+    FILE *routes = fopen("/proc/net/ipv6_route", "re");
+    char flags[9], name[IFNAMSIZ];
+    int r = 0;
+
+    if (!routes)
+        return err_set(e, -errno, "list this machine's IPv6 routes");
+    while (r == 0 && fscanf(routes, "%*s %*s %*s %*s %*s %*s %*s %*s %8s %15s", flags, name) == 2) {
+        if ((strtoul(flags, NULL, 16) & advertised) != advertised)
+            continue;
+        const char *key = text_fmt(&f->a, "net/ipv6/conf/%s/accept_ra", name), *value;
+        r = fleet_read_file(f, text_fmt(&f->a, "/proc/sys/%s", key), &value, e);
+        if (r == 0 && *value != '2')
+            r = err_say(e, ERR_CONFIG,
+                        "%s would lose its IPv6 default route when the first pod starts: type "
+                        "'sysctl %s=2', and add that setting to /etc/sysctl.d",
+                        name, key);
+    }
+    (void)fclose(routes);
+    return r;
+}
+
+int host_check_pod_network(struct fleet *f, const char *address, struct err *e)
+{
+    const char *pods = f->roster.settings.pod_network;
+    struct interface interface;
+
+    if (!settings_have_service(&f->roster.settings, "flannel") ||
+        !pod_network_of(pods, AF_INET6).ip.family)
+        return 0;
+    const int r = find_interface(address, &interface, e);
+    if (r == 0 && pod_network_of(pods, AF_INET).ip.family && !interface.dual_stack)
+        return err_say(e, ERR_CONFIG,
+                       "the pods' networks are %s, so %s needs both an IPv4 and an IPv6 address",
+                       pods, interface.name);
+    return r ?: check_advertised_routes(f, e);
 }
 
 int host_check_member(const struct fleet *f, struct err *e)
@@ -95,16 +164,17 @@ int host_check_member(const struct fleet *f, struct err *e)
 
     if (r != ERR_CONFIG)
         return r;
-    return err_say(e, r,
-                   "this machine has the files of the %s %s, but not its address %s: the address "
-                   "has changed, or the disk is a copy; 'stead doctor' says what to type",
-                   role_names[f->self.role], f->self.name, f->self.address);
+    return err_say(
+        e, r,
+        "this machine has the files of the %s %s, but not its address %s: if the address "
+        "has changed, type 'stead move'; if the disk is a copy, 'stead leave --local'",
+        role_names[f->self.role], f->self.name, f->self.address);
 }
 
 int host_check_port(const char *address, unsigned port, struct err *e)
 {
-    const struct sockaddr_in sa = socket_address(address, port);
-    cleanup_close int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const struct sockaddr_storage sa = address_socket(address, port);
+    cleanup_close int fd = socket(sa.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const int on = 1;
 
     if (fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) == 0 &&
@@ -121,13 +191,18 @@ int host_resolve(struct fleet *f, const char *name, const char **ret, struct err
 {
     cleanup_addrinfo struct addrinfo *list = NULL;
 
+    *ret = address_canonical(&f->a, name);
+    if (address_family(*ret))
+        return 0;
     if (strpbrk(name, ":/"))
         return err_say(
             e, ERR_USAGE,
-            "give the server's IPv4 address or host name alone, without a scheme or a port");
-    const int r = lookup_untimed(name, 0, AF_INET, &list);
+            "give the server's IP address or host name alone, without a scheme or a port");
+    const int r = lookup_untimed(name, 0, AF_UNSPEC, &list);
     if (r != 0)
         return err_say(e, ERR_USAGE, "look up %s: %s", name, lookup_error(r));
-    *ret = address_text(f, list->ai_addr);
+    *ret = address_text(f, addrinfo_prefer_ipv4(list)->ai_addr);
+    for (const struct addrinfo *i = list; i && !source_address(f, *ret); i = i->ai_next)
+        *ret = address_text(f, i->ai_addr);
     return 0;
 }

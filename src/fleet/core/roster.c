@@ -1,8 +1,7 @@
 #include "fleet/core/roster.h"
 
-#include <sys/socket.h>
-
-#include "net/ip.h"
+#include "fleet/core/address.h"
+#include "fleet/core/pod_network.h"
 
 #define FORMAT_VERSION 1
 
@@ -36,12 +35,16 @@ int machine_check_name(const char *name, struct err *e)
 
 int machine_check_address(const char *address, struct err *e)
 {
+    char canonical[IP_TEXT];
     struct ip ip;
 
-    if (ip_parse(slice_str(address), &ip) < 0 || ip.family != AF_INET)
-        return err_say(e, ERR_USAGE, "a machine's address is an IPv4 address, such as 10.0.0.1");
-    if (ip_is_loopback(&ip) || ip.b[0] == 0 || ip.b[0] >= 224)
+    if (ip_parse(slice_str(address), &ip) < 0)
+        return err_say(e, ERR_USAGE,
+                       "a machine's address is an IP address, such as 10.0.0.1 or fd00::1");
+    if (!address_is_reachable(&ip))
         return err_say(e, ERR_USAGE, "other machines cannot reach this one at %s", address);
+    if (strcmp(ip_text(&ip, canonical), address) != 0)
+        return err_say(e, ERR_USAGE, "write the address %s as %s", address, canonical);
     return 0;
 }
 
@@ -97,6 +100,7 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
     const int storage = index_of(storage_names, text_member(a, obj, "vault_storage"));
     const int64_t version = json_get_i64(obj, "version", 0);
     const struct json *kubernetes = json_get(obj, "kubernetes"), *trust = json_get(obj, "trust");
+    const char *second = text_member(a, obj, "second_pod_network");
 
     *ret = (struct settings){.id = text_member(a, obj, "id"),
                              .ca = text_member(a, obj, "ca"),
@@ -120,11 +124,14 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
     if (version != FORMAT_VERSION || storage < 0 || !*ret->id || !*ret->ca ||
         !consists_of(ret->id, "0123456789abcdef") ||
         !consists_of(ret->issuer, "0123456789abcdef-") || ret->cert_ttl_s <= 0 ||
-        ret->cert_ttl_s > YEAR_S || !cidr_valid(slice_str(ret->pod_network)) || !ret->services ||
+        ret->cert_ttl_s > YEAR_S || !cidr_valid(slice_str(ret->pod_network)) ||
+        (*second && !cidr_valid(slice_str(second))) || !ret->services ||
         ret->services->kind != JSON_ARR || (trust && ret->trust.serial <= 0) ||
         !consists_of(ret->kubernetes.issuer, "0123456789abcdef-") ||
         (settings_have_kubernetes(ret) && settings_check_dir(ret->kubernetes.dir, e) < 0))
         return err_say(e, ERR_MALFORMED, "the fleet's settings are incomplete or damaged");
+    if (*second)
+        ret->pod_network = text_join(a, ret->pod_network, ",", second);
     return 0;
 }
 
@@ -184,13 +191,19 @@ struct json *machine_json(struct arena *a, const struct machine *m)
 struct json *settings_json(struct arena *a, const struct settings *s)
 {
     struct json *obj = s->known ? json_clone(a, s->known) : json_obj(a);
+    const size_t comma = strcspn(s->pod_network, ",");
 
     json_set_cstr(obj, "version", json_i64(a, FORMAT_VERSION));
     json_set_cstr(obj, "id", json_cstr(a, s->id));
     json_set_cstr(obj, "services", json_clone(a, s->services));
     json_set_cstr(obj, "vault_storage", json_cstr(a, storage_names[s->storage]));
     json_set_cstr(obj, "manual_unseal", json_bool(a, s->manual_unseal));
-    json_set_cstr(obj, "pod_network", json_cstr(a, s->pod_network));
+    /* Release 0.3 refuses settings with more than one network in this member. */
+    json_set_cstr(obj, "pod_network", json_str(a, slice_of(s->pod_network, comma)));
+    if (s->pod_network[comma])
+        json_set_cstr(obj, "second_pod_network", json_cstr(a, s->pod_network + comma + 1));
+    else
+        json_remove(obj, SLICE_LIT("second_pod_network"));
     json_set_cstr(obj, "cert_ttl_s", json_i64(a, s->cert_ttl_s));
     json_set_cstr(obj, "issuer", json_cstr(a, s->issuer));
     json_set_cstr(obj, "ca", json_cstr(a, s->ca));
@@ -294,6 +307,29 @@ int roster_check_tpm(const struct roster *r, const struct machine *m, const char
     return 0;
 }
 
+int roster_check_address(const struct roster *r, const struct machine *m, struct err *e)
+{
+    const struct machine *other = roster_find_address(r, m->address);
+    const char *pods = r->settings.pod_network;
+    const int family = pod_network_family(pods);
+
+    /* This also keeps IPv6 addresses, which release 0.3 cannot read, out of its fleets. */
+    if (address_family(m->address) != family)
+        return err_say(
+            e, ERR_USAGE,
+            "the machines of this fleet have %s addresses, and %s is none: give one with --address",
+            address_family_name(family), m->address);
+    if (other && strcmp(other->key, m->key) != 0)
+        return err_say(e, ERR_IN_USE,
+                       "%s is the address of the machine %s: if that machine is gone for good, "
+                       "type 'stead remove %s' on a server",
+                       m->address, other->name, other->name);
+    if (settings_have_service(&r->settings, "flannel") && pod_network_contains(pods, m->address))
+        return err_say(e, ERR_IN_USE, "%s lies in the pods' network %s: choose another --address",
+                       m->address, pods);
+    return 0;
+}
+
 int roster_check_new(const struct roster *r, const struct machine *m, struct err *e)
 {
     const struct machine *by_key = roster_find_key(r, m->key);
@@ -312,15 +348,9 @@ int roster_check_new(const struct roster *r, const struct machine *m, struct err
                        "the fleet has a machine %s, at %s: choose another --name, or, if that "
                        "machine is gone for good, type 'stead remove %s' on a server",
                        m->name, by_name->address, m->name);
-    if (by_address)
-        return err_say(e, ERR_IN_USE,
-                       "%s is the address of the machine %s: if that machine is gone for good, "
-                       "type 'stead remove %s' on a server",
-                       m->address, by_address->name, by_address->name);
-    if (settings_have_service(&r->settings, "flannel") &&
-        cidr_matches(slice_str(r->settings.pod_network), m->address))
-        return err_say(e, ERR_IN_USE, "%s lies in the pods' network %s: choose another --address",
-                       m->address, r->settings.pod_network);
+    const int refusal = roster_check_address(r, m, e);
+    if (refusal < 0)
+        return refusal;
     if (m->role == ROLE_SERVER && roster_count_servers(r) >= SERVERS_MAX)
         return err_say(e, ERR_LIMIT, "a fleet has at most %d servers: join as a worker",
                        SERVERS_MAX);

@@ -27,7 +27,7 @@ struct machine_tpm {
 
 struct machine {
     const char *name;
-    const char *address; /* IPv4 */
+    const char *address; /* In canonical form. All machines of a fleet have one family. */
     const char *key;     /* The fingerprint of the key in its MACHINE_FILE. */
     enum role role;
     bool removing;      /* Its removal has begun, so it has no rights any more. */
@@ -51,6 +51,7 @@ struct settings {
     const char *id;
     const char *ca;     /* The trusted certificates as PEM. The first is the issuer's. */
     const char *issuer; /* The id of that issuer in vault, or "" until vault has it. */
+    /* One network, or two with a comma between them. The first has the machines' family. */
     const char *pod_network;
     struct json *services; /* The names of the optional services that were chosen. */
     enum vault_storage storage;
@@ -105,6 +106,9 @@ int roster_check_tpm(const struct roster *r, const struct machine *m, const char
 /* Decides whether the machine may be added. Returns 0 if so, 1 if it is there already with the same
  * name, address, key and role, ERR_IN_USE if one of these or its TPM conflicts, or ERR_LIMIT. */
 int roster_check_new(const struct roster *r, const struct machine *m, struct err *e);
+/* Decides whether the machine with m's key may have m's address. Returns 0, ERR_IN_USE, or
+ * ERR_USAGE for the wrong family. */
+int roster_check_address(const struct roster *r, const struct machine *m, struct err *e);
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): m is the name of a new variable. */
 #define roster_each(m, r) for (struct machine *m = (r)->machines; m != (r)->machines + (r)->n; m++)
