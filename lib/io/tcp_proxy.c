@@ -328,7 +328,7 @@ int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct t
     signal(SIGPIPE, SIG_IGN);
     p->conf = conf;
     p->loop = loop;
-    p->pairs_max = crowd_limit(2 * LIMIT_CONNECTIONS) / 2;
+    p->pairs_max = conf->connections_max ?: crowd_limit(2 * LIMIT_CONNECTIONS) / 2;
     list_init(&p->pairs);
     uv_tcp_init(loop, &p->listener);
     p->listener.data = p;

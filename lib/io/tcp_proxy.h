@@ -31,6 +31,8 @@ struct tcp_proxy_conf {
      * owner calls tcp_proxy_checked, which it must do once. host is valid until then. */
     void (*check)(void *ctx, const char *host, struct tcp_proxy_check *check);
     void *check_ctx;
+    size_t
+        connections_max; /* Further clients are disconnected. 0 means as many as a server takes. */
 };
 
 struct tcp_proxy;

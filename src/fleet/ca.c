@@ -162,11 +162,11 @@ int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs, b
         if (!id || !identity_applies(id, s, m) || json_get(*ret, id->name))
             return err_say(e, ERR_PERMISSION_DENIED, "a %s gets no such certificate",
                            role_names[m->role]);
-        const struct json *body =
-            text_object(a, "csr", text_copy(a, csr->text), "common_name",
-                        identity_common_name(a, id, m), "exclude_cn_from_sans", "true", "ip_sans",
-                        identity_addresses(a, id, m), "alt_names", identity_host_names(id), "ttl",
-                        text_fmt(a, "%" PRId64 "s", identity_lifetime_s(id, s)), NULL);
+        const struct names names = identity_names(a, id, s, m);
+        const struct json *body = text_object(
+            a, "csr", text_copy(a, csr->text), "common_name", identity_common_name(a, id, m),
+            "exclude_cn_from_sans", "true", "ip_sans", names.addresses, "alt_names", names.hosts,
+            "ttl", text_fmt(a, "%" PRId64 "s", identity_lifetime_s(id, s)), NULL);
         const char *role =
             backdate && identity_is_backdated(id) ? backdating_role(f, id) : identity_pki_role(id);
         const char *path = text_fmt(a, VAULT_PKI "/issuer/%s/sign/%s",
@@ -186,7 +186,7 @@ int ca_sign_for_recovery(struct fleet *f, const struct json *csrs, struct json *
     return ca_sign(f, &f->self, csrs, true, ret, e);
 }
 
-static int sign_here(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
+int ca_sign_here(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e)
 {
     const bool required = f->roster.settings.trust.required;
     struct claim claim;
@@ -201,7 +201,7 @@ int ca_sign_anywhere(struct fleet *f, const struct json *csrs, struct json **ret
     struct json *request = json_obj(&f->a), *response = NULL;
     struct err own = {0};
 
-    if (f->self.role == ROLE_SERVER && sign_here(f, csrs, ret, &own) == 0)
+    if (f->self.role == ROLE_SERVER && ca_sign_here(f, csrs, ret, &own) == 0)
         return 0;
     json_set_cstr(request, "csrs", json_clone(&f->a, csrs));
     json_set_cstr(request, "backdate", json_bool(&f->a, true));

@@ -28,6 +28,8 @@ int ca_generate(struct fleet *f, const char **ret_pem, const char **ret_issuer, 
  */
 int ca_sign(struct fleet *f, const struct machine *m, const struct json *csrs, bool backdate,
             struct json **ret, struct err *e);
+/* Has this server's requests signed by its own vault. */
+cert_signer ca_sign_here;
 /* Has this machine's requests signed by its own vault, or else by a server's. */
 cert_signer ca_sign_anywhere;
 /* Has this server's vault sign its requests whatever the fleet's policy says. The operator must

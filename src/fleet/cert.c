@@ -11,6 +11,8 @@
 #include "fleet/ca.h"
 #include "fleet/status/status.h"
 #include "fleet/client/unit.h"
+#include "fleet/client/vault.h"
+#include "fleet/core/address.h"
 
 #define NO_END_S     INT64_C(253402300799) /* 99991231235959Z, as RFC 5280, 4.1.2.5, has it. */
 #define LOCK_WAIT_MS 60000                 /* The holder may be asking several servers. */
@@ -83,6 +85,28 @@ int cert_new_machine(struct fleet *f, const char **ret_pem, struct err *e)
     return 0;
 }
 
+static bool lacks_address(const struct fleet *f, const struct identity *id, X509 *cert)
+{
+    return id->serves && X509_check_ip_asc(cert, f->self.address, 0) != 1;
+}
+
+static bool has_wanted_names(struct fleet *f, const struct identity *id, X509 *cert)
+{
+    const struct names wanted = identity_names(&f->a, id, &f->roster.settings, &f->self);
+    GENERAL_NAMES *all = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+    int unwanted = all ? sk_GENERAL_NAME_num(all) : 0;
+    struct slice item;
+
+    GENERAL_NAMES_free(all);
+    for (const char *rest = wanted.addresses; address_list_next(&rest, &item); unwanted--)
+        if (X509_check_ip_asc(cert, text_copy(&f->a, item), 0) != 1)
+            return false;
+    for (const char *rest = wanted.hosts; address_list_next(&rest, &item); unwanted--)
+        if (X509_check_host(cert, (const char *)item.p, item.n, 0, NULL) != 1)
+            return false;
+    return unwanted == 0;
+}
+
 static bool needs_renewal(struct fleet *f, const struct identity *id, X509 *fleet_ca, int64_t now_s)
 {
     cleanup_x509 X509 *kube_ca =
@@ -91,9 +115,17 @@ static bool needs_renewal(struct fleet *f, const struct identity *id, X509 *flee
     cleanup_x509 X509 *cert = NULL;
 
     return !issuer || x509_read_file(identity_file(&f->a, id), &cert) < 0 ||
-           X509_check_issued(issuer, cert) != X509_V_OK ||
+           X509_check_issued(issuer, cert) != X509_V_OK || lacks_address(f, id, cert) ||
            identity_is_due(&f->roster.settings, x509_time_s(X509_get0_notBefore(cert)),
                            x509_time_s(X509_get0_notAfter(cert)), now_s);
+}
+
+static bool needs_other_names(struct fleet *f, const struct identity *id)
+{
+    cleanup_x509 X509 *cert = NULL;
+
+    return id->serves && id->servers_only && x509_read_file(identity_file(&f->a, id), &cert) == 0 &&
+           !has_wanted_names(f, id, cert);
 }
 
 /* Returns by how many seconds most servers are ahead of this one. A server may be the signer
@@ -206,6 +238,9 @@ static int install(struct fleet *f, const struct identity *id, const char *key_t
         ERR_clear_error();
         return err_say(e, ERR_MALFORMED, "no certificate was issued for the key of %s", id->name);
     }
+    if (lacks_address(f, id, cert))
+        return err_say(e, ERR_UNAVAILABLE, "the signer does not know this machine at %s",
+                       f->self.address);
     const char *reason = reason_to_keep(f, id, cert, now_s);
     if (reason)
         return begin_pause(f, reason, e);
@@ -216,6 +251,19 @@ static int install(struct fleet *f, const struct identity *id, const char *key_t
         return r;
     const int running = unit_is_running(f, id->reload, e);
     return running <= 0 ? running : unit_do(f, UNIT_RELOAD_OR_RESTART, id->reload, UNIT_WAIT_S, e);
+}
+
+static int request_other_names(struct fleet *f, struct json *keys, struct json *csrs, struct err *e)
+{
+    int r = 0;
+
+    for (const struct identity *id = identities; r == 0 && id->name; id++)
+        if (identity_applies(id, &f->roster.settings, &f->self) && needs_other_names(f, id)) {
+            if (!csrs->n && vault_probe(f, &(struct err){0}) != VAULT_UNSEALED)
+                return 0;
+            r = add_request(f, id, keys, csrs, e);
+        }
+    return r;
 }
 
 int cert_renew(struct fleet *f, cert_signer *sign, struct err *e)
@@ -233,6 +281,11 @@ int cert_renew(struct fleet *f, cert_signer *sign, struct err *e)
             needs_renewal(f, id, issuer, fleet_now_s() + ahead_s) &&
             !(id->kubernetes && sign == ca_sign_with_file))
             r = add_request(f, id, keys, csrs, e);
+    /* A server of release 0.3 would leave the names out, and be asked again in every round. */
+    if (r == 0 && !csrs->n && sign == ca_sign_anywhere && f->stage == STAGE_MEMBER) {
+        sign = ca_sign_here;
+        r = request_other_names(f, keys, csrs, e);
+    }
     if (r == 0 && csrs->n)
         r = check_no_pause(f, e) ?: sign(f, csrs, &certs, e);
     if (r < 0)

@@ -26,9 +26,11 @@ struct validity cert_client_validity(struct fleet *f);
  * their identities. */
 typedef int cert_signer(struct fleet *f, const struct json *csrs, struct json **ret, struct err *e);
 
-/* Replaces the certificates that are missing, due, or not from the fleet's current issuer. Returns
- * how many, or the failure of the signer or of a file. If a new certificate would serve worse than
- * the old one, that stays, and the result is ERR_UNAVAILABLE for half a minute. */
+/* Replaces the certificates that are missing, due, for another address, or not from the fleet's
+ * current issuer. If there are none, a server with an unsealed vault replaces those with other
+ * names than identity_names. Returns how many, or the failure of the signer or of a file. If a new
+ * certificate would serve worse than the old one, that stays, and the result is ERR_UNAVAILABLE for
+ * half a minute. */
 int cert_renew(struct fleet *f, cert_signer *sign, struct err *e);
 /* Returns ERR_CONFIG if a file of the operator's has a name that cert_remove_all removes. */
 int cert_check_room(struct fleet *f, struct err *e);

@@ -99,6 +99,16 @@ const char *identity_host_names(const struct identity *id)
     return id->serves && id->servers_only ? "localhost" : "";
 }
 
+struct names identity_names(struct arena *a, const struct identity *id, const struct settings *s,
+                            const struct machine *m)
+{
+    struct names names = {identity_addresses(a, id, m), identity_host_names(id)};
+
+    if (id->serves && id->servers_only)
+        names_add(a, &names, settings_config(a, s, ROLE_SERVER, NAMES_KEY));
+    return names;
+}
+
 const char *identity_etcd_role(const struct identity *id, const struct machine *m)
 {
     return m->role == ROLE_SERVER && strcmp(id->name, "client") == 0 ? "root" : id->etcd_role;

@@ -6,6 +6,7 @@
 #define FLEET_IDENTITY_H
 
 #include "fleet/core/roster.h"
+#include "fleet/core/names.h"
 
 #define VAULT_ETCD_PREFIX    "/stead/vault/"
 #define KUBE_API_COMMON_NAME "stead:kube-apiserver"
@@ -54,6 +55,9 @@ const char *identity_common_name(struct arena *a, const struct identity *id,
 /* Return the addresses and the names for which it serves, with commas between them. */
 const char *identity_addresses(struct arena *a, const struct identity *id, const struct machine *m);
 const char *identity_host_names(const struct identity *id);
+/* Returns both, and for a server's own certificates also those of the setting `names`. */
+struct names identity_names(struct arena *a, const struct identity *id, const struct settings *s,
+                            const struct machine *m);
 /* Returns the role of its user in etcd on that machine, or NULL. */
 const char *identity_etcd_role(const struct identity *id, const struct machine *m);
 /* Returns the role of vault's pki engine by which it is signed. */
