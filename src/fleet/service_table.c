@@ -4,6 +4,7 @@
 #include "fleet/client/etcd.h"
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
+#include "fleet/network/move_files.h"
 #include "fleet/reboots.h"
 #include "fleet/standalone.h"
 
@@ -97,6 +98,7 @@ static const char *etcd_settings(struct fleet *f, const char *original)
         "name: \"%s\"\n"
         "listen-client-urls: " URL(PORT_ETCD) ",%s\n"
         "advertise-client-urls: %s\n"
+        ETCD_SOURCE_KEY ": true\n"
         "listen-peer-urls: %s\n"
         "initial-advertise-peer-urls: %s\n"
         "max-learners: %d\n"
@@ -132,11 +134,11 @@ static const char *vault_listener(struct fleet *f, const char *address)
 {
     return text_fmt(&f->a,
         "listener \"tcp\" {\n"
-        "  address       = \"%s:%d\"\n"
+        "  address       = \"%s\"\n"
         "  tls_cert_file = \"" PEM("vault") "\"\n"
         "  tls_key_file  = \"" PEM("vault") "\"\n"
         "%s"
-        "}\n", address, PORT_VAULT,
+        "}\n", text_host_port(&f->a, address, PORT_VAULT),
         strcmp(address, LOOPBACK) == 0 ? "  telemetry { unauthenticated_metrics_access = true }\n" : "");
 }
 
@@ -144,10 +146,10 @@ static const char *vault_settings(struct fleet *f, const char *original)
 {
     return text_fmt(&f->a,
         "%s%s%s"
-        "api_addr     = \"https://%s:%d\"\n"
-        "cluster_addr = \"https://%s:%d\"\n",
+        "api_addr     = \"%s\"\n"
+        "cluster_addr = \"%s\"\n",
         vault_storage(f), vault_listener(f, f->self.address), vault_listener(f, LOOPBACK),
-        f->self.address, PORT_VAULT, f->self.address, PORT_VAULT_PEER);
+        text_url(&f->a, f->self.address, PORT_VAULT), text_url(&f->a, f->self.address, PORT_VAULT_PEER));
 }
 
 static const char *flannel_settings(struct fleet *f, const char *original)
@@ -167,8 +169,8 @@ static const char *skydns_settings(struct fleet *f, const char *original)
         "ETCD_CACERT=" CA_FILE "\n"
         "ETCD_TLSPEM=" PEM("skydns") "\n"
         "ETCD_TLSKEY=" PEM("skydns") "\n"
-        "SKYDNS_ADDR=" LOOPBACK ":53,%s:53\n"
-        "%s", etcd_endpoints(f), f->self.address,
+        "SKYDNS_ADDR=" LOOPBACK ":53,%s\n"
+        "%s", etcd_endpoints(f), text_host_port(&f->a, f->self.address, 53),
         !settings_have_kubernetes(&f->roster.settings) ? "" :
         "KUBE_ARGUMENTS=\"-kube-api " URL(PORT_KUBE_PROXY) " -kube-ca-cert " KUBE_CA_FILE
         " -kube-cert " PEM("kube-skydns") " -kube-key " PEM("kube-skydns") "\"\n");

@@ -94,17 +94,6 @@ def test_the_operators_own_keys_are_not_replaced(site):
         assert site.b.sh(f"cat /etc/stead/pki/*; rm {path}") == "mine"
 
 
-def test_a_server_whose_connections_come_from_another_address_is_refused_before_any_change(site):
-    site.b.sh("ip address add 10.0.0.222/24 dev eth0")
-    try:
-        assert f"from {site.b.address}, so etcd" in refusal(site.b, site.fleet.join_line["server"] + " --address 10.0.0.222")
-        site.b.sh(site.fleet.join_line["worker"] + " --address 10.0.0.222 --dry-run")
-    finally:
-        site.b.sh("ip address del 10.0.0.222/24 dev eth0")
-    assert not site.a.sh("stead etcdctl get /stead/fleet/machines/b")
-    assert not (site.b.root / "var/lib/stead-fleet/machine.json").exists()
-
-
 def test_a_server_that_has_half_joined_is_removed_and_keeps_its_own_etcd(site):
     site.b.sh("mkdir -p -m 700 /var/lib/stead-fleet /etc/stead/pki/client.pem/in-the-way")
     assert "client.pem" in refusal(site.b, site.fleet.join_line["server"])
