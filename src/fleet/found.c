@@ -10,6 +10,7 @@
 #include "fleet/registry.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/client/vault.h"
+#include "fleet/core/pod_network.h"
 
 /* It keeps vault's keys in memory until the founding is complete, for a command that is typed
  * again. */
@@ -175,8 +176,7 @@ int found_registry(struct fleet *f, const void *ctx, struct err *e)
 
 int found_pod_network(struct fleet *f, const void *ctx, struct err *e)
 {
-    const char *config = text_fmt(&f->a, "{\"Network\":\"%s\",\"Backend\":{\"Type\":\"vxlan\"}}",
-                                  f->roster.settings.pod_network);
+    const char *config = pod_network_flannel_config(&f->a, f->roster.settings.pod_network);
     const struct kv_write w = {SLICE_LIT(NETWORK_KEY), slice_str(config), .when = KV_CREATE};
     struct kv *kv = NULL;
     const int r = etcd_connect(f, &kv, e) ?: kv_put(kv, &w, NULL, e);

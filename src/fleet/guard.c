@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "fleet/client/etcd.h"
+#include "fleet/network/move_files.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
 #include "fleet/client/unit.h"
@@ -80,6 +81,9 @@ static int find_vault_data(struct fleet *f, const char *settings, struct err *e)
     if (hcl_parse(&f->a, slice_str(settings), &conf, e) < 0)
         return err_wrap(e, ERR_MALFORMED, "%s", service_find("vault")->path);
     const char *dir = text_member(&f->a, json_get(json_get(conf, "storage"), "raft"), "path");
+    /* `stead move` has made an empty directory, with which vault joins the others again. */
+    if (move_is_unfinished(f) && move_rejoins_vault(f) && access(dir, F_OK) == 0)
+        return 0;
     return *dir ? find_file("vault", dir, "store.db", e) : 0;
 }
 

@@ -18,6 +18,7 @@ static const struct command *const commands[] = {
     &command_join,
     &command_leave,
     &command_probe_pod,
+    &command_move,
     &command_ready,
     &command_remove,
     &command_repair,

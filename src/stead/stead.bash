@@ -20,7 +20,7 @@ _stead() {
         [[ $word =~ ^[a-z][a-z-]*$ ]] && command+=("$word")
     done
     case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
-    1:*) words='init join status doctor repair token leave remove unseal upgrade rotate-ca trust update backup restore ready
+    1:*) words='init join status doctor repair move token leave remove unseal upgrade rotate-ca trust update backup restore ready
         up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd skydns vulcand vctl flanneld
         announce check drill plan approve --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;

@@ -9,6 +9,7 @@ const struct tool fleet_commands[] = {
     {"status", "show the machines of the fleet, and what is wrong"},
     {"doctor", "find what is wrong with this machine, and say what to type"},
     {"repair", "give this machine's services the fleet's settings again"},
+    {"move", "tell the fleet that this machine has another address"},
     {"token", "print the line with which a machine joins"},
     {"leave", "take this machine out of its fleet"},
     {"remove", "remove a machine that has died"},

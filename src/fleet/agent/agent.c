@@ -20,6 +20,7 @@
 #include "fleet/client/unit.h"
 #include "fleet/status/usage_file.h"
 #include "fleet/client/vault.h"
+#include "fleet/network/listeners.h"
 #include "io/tls.h"
 
 /* With 1,000 workers and three servers, each server gets 33 requests a second. */
@@ -219,10 +220,11 @@ static int start_server(struct agent *agent, struct err *e)
                                         .wipe = true};
 
     if (host_check_address(f->self.address, e) < 0)
-        return err_say(e, ERR_CONFIG,
-                       "%s, the address of the fleet's %s. If this is a copy of that machine's "
-                       "disk, or the address has changed for good, 'stead leave' says what to do",
-                       e->msg, f->self.name);
+        return err_say(
+            e, ERR_CONFIG,
+            "%s, the address of the fleet's %s. If the address has changed for good, type 'stead "
+            "move'. If this is a copy of that machine's disk, type 'stead leave --local'",
+            e->msg, f->self.name);
     return tls_server_context(&files, &agent->tls, e)
                ?: io_server_new(&conf, &agent->server, e)
                ?: io_server_listen(agent->server, f->self.address, PORT_AGENT, agent->tls, NULL, e);
@@ -250,6 +252,7 @@ static int run_agent(struct fleet *unused, const void *options, char **args, str
     r = r ?: pool_start(&agent.loop, 1, &agent.rounds, e);
     if (r < 0)
         return r;
+    listeners_start(&agent.loop, &agent.view, agent.server, agent.tls);
     log_info("agent", "serving", LOG_STR("machine", agent.view.self.name),
              LOG_STR("address", agent.view.self.address));
     notify_tell(NOTIFY_READY);

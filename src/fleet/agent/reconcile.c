@@ -17,6 +17,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/vulcand.h"
 #include "fleet/core/round.h"
+#include "fleet/network/move.h"
 
 /* It names the process of vault that is left to the operator if it is sealed. */
 #define UNSEALED_FILE RUN_DIR "/unsealed"
@@ -101,13 +102,13 @@ static int refresh_roster(struct round *round, struct err *e)
     struct fleet *f = round->f;
 
     if (f->self.role == ROLE_WORKER)
-        return fetch_roster(f, e);
+        return fetch_roster(f, e) ?: move_guard(f, e);
     const int r = registry_refresh(f, &round->members, e);
     round->confirmed = r == 0;
     /* The voters or the CA may have changed while this server was away. */
     if (r < 0)
         (void)fetch_roster(f, &(struct err){0});
-    return r;
+    return move_guard(f, e) ?: r;
 }
 
 static int check_etcd(struct round *round, struct err *e)

@@ -19,6 +19,7 @@
 #include "fleet/status/usage_file.h"
 #include "fleet/client/vault.h"
 #include "fleet/vulcand.h"
+#include "fleet/agent/routes_move.h"
 
 static int hello(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
@@ -299,6 +300,9 @@ static const struct route routes[] = {
      .attested = true},
     {"/v1/shares", shares, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
      .attested = true},
+    {"/v1/move", move_serve, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true, .attested = true},
+    {"/v1/moved", move_serve_notice, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,

@@ -158,19 +158,6 @@ int host_check_pod_network(struct fleet *f, const char *address, struct err *e)
     return r ?: check_advertised_routes(f, e);
 }
 
-int host_check_member(const struct fleet *f, struct err *e)
-{
-    const int r = f->stage == STAGE_MEMBER ? host_check_address(f->self.address, e) : 0;
-
-    if (r != ERR_CONFIG)
-        return r;
-    return err_say(
-        e, r,
-        "this machine has the files of the %s %s, but not its address %s: if the address "
-        "has changed, type 'stead move'; if the disk is a copy, 'stead leave --local'",
-        role_names[f->self.role], f->self.name, f->self.address);
-}
-
 int host_check_port(const char *address, unsigned port, struct err *e)
 {
     const struct sockaddr_storage sa = address_socket(address, port);

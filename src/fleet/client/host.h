@@ -20,8 +20,6 @@ int host_check_address(const char *address, struct err *e);
 /* Checks that the interface with that address has one of each family of the pods'
  * network, and that it keeps its IPv6 routes once pods run. Without flannel it returns 0. */
 int host_check_pod_network(struct fleet *f, const char *address, struct err *e);
-/* Returns ERR_CONFIG if the machine has the files of a member, but not that member's address. */
-int host_check_member(const struct fleet *f, struct err *e);
 /* Checks that a TCP server could listen there. */
 int host_check_port(const char *address, unsigned port, struct err *e);
 /* Gives the canonical address of a name or an address. Of several, it prefers those to which there

@@ -79,20 +79,11 @@ static bool check_address(struct doctor *d)
                        "under another name.",
                        "this is a copy of the disk of %s, which runs at %s", f->self.name,
                        f->self.address);
-    else if (f->self.role == ROLE_SERVER)
-        doctor_problem(d,
-                       "Give it that address again. Replace a server only while 'stead status' on "
-                       "another shows a quorum.",
-                       "%s, the address of %s", e.msg, f->self.name);
     else
-        doctor_problem(
-            d,
-            text_fmt(&f->a,
-                     "Give it that address again. Or type 'stead leave --local' and join "
-                     "anew; if this is no copy of its disk, 'stead remove %s' on a "
-                     "server frees the name.",
-                     f->self.name),
-            "%s, the address of %s", e.msg, f->self.name);
+        doctor_problem(d,
+                       "Give it that address again, or type 'stead move'. If this is a copy of its "
+                       "disk, type 'stead leave --local' instead.",
+                       "%s, the address of %s", e.msg, f->self.name);
     return false;
 }
 

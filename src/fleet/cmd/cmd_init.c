@@ -7,12 +7,13 @@
 #include "fleet/kubernetes.h"
 #include "fleet/service.h"
 #include "fleet/standalone.h"
+#include "fleet/core/address.h"
+#include "fleet/core/pod_network.h"
 #include "net/ip.h"
 #include "fleet/converge.h"
 
-#define DEFAULT_CERT_TTL_S  (INT64_C(9) * 24 * 3600)
-#define DEFAULT_KEY_SHARES  5
-#define DEFAULT_POD_NETWORK "10.244.0.0/14"
+#define DEFAULT_CERT_TTL_S (INT64_C(9) * 24 * 3600)
+#define DEFAULT_KEY_SHARES 5
 
 struct options {
     char *name, *address, *pod_network, *storage, *kubernetes;
@@ -28,7 +29,7 @@ static const struct opt table[] = {
     OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "what runs beside etcd and vault: some of flannel, skydns, vulcand and locksmith, or none (default: all)"),
     OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "also run Kubernetes, whose programs are in this directory"),
     OPT_STR("vault-storage", struct options, storage, .arg = "etcd|raft", .help = "where vault keeps its data (default: etcd, or raft for a vault that has data)"),
-    OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR", .help = "addresses for pods, of which each machine gets a /24 (default " DEFAULT_POD_NETWORK ")"),
+    OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR[,CIDR]", .help = "addresses for pods, of which each machine gets a /24 or a /64; one network of each family gives dual stack (default " DEFAULT_POD_NETWORK ", or a private /48 with an IPv6 --address)"),
     OPT_DURATION("cert-ttl", struct options, cert_ttl_ns, .min = 45 * NS_PER_S, .max = YEAR_S * NS_PER_S, .help = "lifetime of certificates, which are renewed after a third of it (default 216h)"),
     OPT_U64("key-shares", struct options, shares, .min = 1, .max = 32, .help = "unseal keys to make (default 5)"),
     OPT_U64("key-threshold", struct options, threshold, .min = 1, .max = 32, .help = "how many of them unseal vault (default: more than half)"),
@@ -70,7 +71,6 @@ static int apply_options(struct fleet *f, const struct options *o, struct settin
         return err_say(e, ERR_USAGE, "--vault-storage is etcd or raft");
     if (o->storage)
         s->storage = strcmp(o->storage, "raft") == 0 ? STORAGE_RAFT : STORAGE_ETCD;
-    s->pod_network = o->pod_network ?: s->pod_network;
     s->cert_ttl_s = (int64_t)(o->cert_ttl_ns / NS_PER_S) ?: s->cert_ttl_s;
     s->manual_unseal |= o->manual_unseal;
     const int r = o->services || !s->services ? choose_services(f, o->services, s, e) : 0;
@@ -80,23 +80,6 @@ static int apply_options(struct fleet *f, const struct options *o, struct settin
         json_add(s->services, json_cstr(&f->a, "kubernetes"));
     }
     return r;
-}
-
-static int check_pod_network(const struct fleet *f, struct err *e)
-{
-    const char *text = f->roster.settings.pod_network;
-    struct cidr network;
-
-    if (cidr_parse(slice_str(text), &network) < 0 || network.ip.family != AF_INET ||
-        network.bits < 8 || network.bits > 22)
-        return err_say(e, ERR_USAGE, "--pod-network is an IPv4 network from /8 to /22");
-    if (settings_have_service(&f->roster.settings, "flannel") &&
-        cidr_matches(slice_str(text), f->self.address))
-        return err_say(e, ERR_USAGE,
-                       "the pods' network %s holds this machine's address: choose another with "
-                       "--pod-network",
-                       text);
-    return 0;
 }
 
 /* Data that cannot be examined is not taken for none. */
@@ -125,7 +108,10 @@ static int take_pod_network(struct fleet *f, const struct options *o, struct err
                        "etcd's key " NETWORK_KEY,
                        network);
     s->pod_network = network;
-    r = kubernetes_choose(f, NULL, e);
+    r = address_family(f->self.address) == pod_network_family(network)
+            ? 0
+            : err_say(e, ERR_USAGE, "--address is of another family");
+    r = r ?: kubernetes_choose(f, NULL, e);
     return r < 0 ? err_wrap(e, r, "with flannel's network %s from etcd", network) : 0;
 }
 
@@ -173,12 +159,12 @@ static int prepare_new(struct fleet *f, const struct options *o, struct err *e)
     f->roster.settings = (struct settings){.id = fleet_random_hex(f, 6),
                                            .issuer = "",
                                            .kubernetes = {"", "", ""},
-                                           .pod_network = DEFAULT_POD_NETWORK,
                                            .cert_ttl_s = DEFAULT_CERT_TTL_S};
     int r = apply_options(f, o, &f->roster.settings, e);
 
-    r = r ?: host_describe(f, o->name, o->address, NULL, e) ?: check_pod_network(f, e);
-    r = r ?: kubernetes_choose(f, NULL, e);
+    r = r ?: host_describe(f, o->name, o->address, NULL, e);
+    r = r ?: pod_network_choose(&f->a, o->pod_network, f->self.address, &f->roster.settings, e);
+    r = r ?: kubernetes_choose(f, NULL, e) ?: host_check_pod_network(f, f->self.address, e);
     return r ?: service_check_all(f, e) ?: examine_etcd(f, o, e) ?: examine_vault(f, o, e);
 }
 
@@ -186,13 +172,14 @@ static int prepare_new(struct fleet *f, const struct options *o, struct err *e)
 static int prepare_again(struct fleet *f, const struct options *o, struct err *e)
 {
     struct settings wanted = f->roster.settings;
-    const int r = apply_options(f, o, &wanted, e);
+    const int r = apply_options(f, o, &wanted, e)
+                      ?: pod_network_choose(&f->a, o->pod_network, f->self.address, &wanted, e);
 
     if (r < 0)
         return r;
     if (!json_equal(settings_json(&f->a, &wanted), settings_json(&f->a, &f->roster.settings)) ||
         strcmp(o->name ?: f->self.name, f->self.name) != 0 ||
-        strcmp(o->address ?: f->self.address, f->self.address) != 0)
+        strcmp(address_canonical(&f->a, o->address ?: f->self.address), f->self.address) != 0)
         return err_say(e, ERR_USAGE,
                        "'stead init' was typed with other options before, which " ROSTER_FILE
                        " shows: leave them out");

@@ -6,6 +6,7 @@
 #include "fleet/service.h"
 #include "fleet/standalone.h"
 #include "fleet/converge.h"
+#include "fleet/core/address.h"
 
 struct options {
     char *name, *address, *kubernetes;
@@ -63,7 +64,7 @@ static int prepare_again(struct fleet *f, const struct options *o, const struct 
 {
 
     if (j->token.role == f->self.role && strcmp(o->name ?: f->self.name, f->self.name) == 0 &&
-        strcmp(o->address ?: f->self.address, f->self.address) == 0)
+        strcmp(address_canonical(&f->a, o->address ?: f->self.address), f->self.address) == 0)
         return 0;
     return err_say(e, ERR_CONFIG,
                    "this machine is the %s %s at %s: to change that, type 'stead leave' first",
@@ -105,9 +106,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                role_names[f->self.role], f->self.name);
         return 0;
     }
-    roster_each_server (m, &f->roster)
-        if (r == 0 && f->self.role == ROLE_SERVER && strcmp(m->name, f->self.name) != 0)
-            r = host_check_source(f, m->address, e);
+    r = host_check_pod_network(f, f->self.address, e);
     r = r ?: kubernetes_choose(f, o->kubernetes, e) ?: service_check_all(f, e);
     r = r ?: converge(f, &goal, e);
     if (r == 0 && !o->dry_run)

@@ -11,6 +11,7 @@
 #include "fleet/service.h"
 #include "fleet/standalone.h"
 #include "fleet/converge.h"
+#include "fleet/core/address.h"
 
 #define PROBE_MS         1500 /* It allows for one lost packet. */
 #define HELLO_TIMEOUT_MS 5000
@@ -35,11 +36,10 @@ static const struct opt table[] = {
 /* Begins a connection. Returns its descriptor, or -1 if it has failed already. */
 static int begin_connection(const char *address, uint16_t port)
 {
-    struct sockaddr_in sa = {.sin_family = AF_INET, .sin_port = htons(port)};
-    cleanup_close int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    struct sockaddr_storage sa = address_socket(address, port);
+    cleanup_close int fd = socket(sa.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-    if (fd < 0 || inet_pton(AF_INET, address, &sa.sin_addr) != 1 ||
-        (connect(fd, (struct sockaddr *)&sa, sizeof sa) < 0 && errno != EINPROGRESS))
+    if (fd < 0 || (connect(fd, (struct sockaddr *)&sa, sizeof sa) < 0 && errno != EINPROGRESS))
         return -1;
     return take_fd(&fd);
 }
@@ -141,7 +141,7 @@ static int prepare_again(struct fleet *f, const struct options *o, const struct 
 {
     if (strstr(f->etcd_dir, directory_prefix(f, m)) &&
         strcmp(o->name ?: f->self.name, f->self.name) == 0 &&
-        strcmp(o->address ?: f->self.address, f->self.address) == 0)
+        strcmp(address_canonical(&f->a, o->address ?: f->self.address), f->self.address) == 0)
         return 0;
     return err_say(e, ERR_CONFIG,
                    "'stead restore' was typed with another backup, name or address before: type "
@@ -181,7 +181,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                        "'timedatectl set-ntp true'");
     f->etcd_limits = m->etcd_limits;
     r = f->stage == STAGE_NONE ? prepare_new(f, o, m, e) : prepare_again(f, o, m, e);
-    r = r ?: kubernetes_choose(f, o->kubernetes, e);
+    r = r ?: kubernetes_choose(f, o->kubernetes, e) ?: host_check_pod_network(f, f->self.address, e);
     r = r ?: service_check_all(f, e) ?: check_old_servers(f, o, &m->roster, e);
     return r ?: converge(f, &goal, e) ?: o->dry_run ? 0 : print_result(f, m, e);
 }

@@ -42,6 +42,7 @@ extern const struct command command_init;
 extern const struct command command_join;
 extern const struct command command_leave;
 extern const struct command command_probe_pod;
+extern const struct command command_move;
 extern const struct command command_ready;
 extern const struct command command_remove;
 extern const struct command command_repair;

@@ -9,8 +9,8 @@
 #include "fleet/network/move_files.h"
 #include "fleet/registry.h"
 #include "fleet/service.h"
+#include "fleet/rights/ownership.h"
 
-#define SUBNET_PREFIX    "/coreos.com/network/subnets/"
 #define SUBNET_TTL_S     (INT64_C(24) * 3600) /* flanneld's default */
 #define HELLO_TIMEOUT_MS 5000
 
@@ -77,7 +77,7 @@ static int move_subnets(struct fleet *f, const struct machine *m, const char *to
 
     if (!settings_have_service(&f->roster.settings, "flannel"))
         return 0;
-    int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(SUBNET_PREFIX), &keys, e);
+    int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(SUBNETS_DIR), &keys, e);
     for (const struct key_entry *entry = keys.first; r == 0 && entry; entry = entry->next)
         r = move_subnet(kv, entry, m->address, to, e);
     return r < 0 ? err_wrap(e, r, "move the pod subnet of %s", m->name) : 0;

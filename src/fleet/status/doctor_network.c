@@ -10,22 +10,15 @@
 
 #include "base/clock.h"
 #include "fleet/status/status.h"
+#include "fleet/core/address.h"
+#include "fleet/network/ping.h"
 #include "net/nft.h"
 #include "net/subnet_env.h"
 
 #define CONNECT_NS (2500 * NS_PER_MS) /* It allows for one lost packet. */
-#define PING_NS    (300 * NS_PER_MS)
-#define PINGS      3
-#define SMALL      68 /* Every network passes a packet of this size (RFC 791). */
+#define SMALL      68                 /* Every network passes a packet of this size (RFC 791). */
 #define VXLAN_LINK "flannel.1"
 #define VXLAN_COST 50 /* bytes of each packet */
-
-/* The headers of the C library cannot be used, because they have a struct ip too. */
-enum { ICMP_ECHOREPLY = 0, ICMP_ECHO = 8 };
-struct echo {
-    uint8_t type, code;
-    uint16_t checksum, id, sequence;
-};
 
 static const struct port {
     unsigned number;
@@ -39,11 +32,6 @@ static const struct port {
     {PORT_ETCD_PEER, "stead-etcd", true},
     {PORT_VAULT_PEER, "stead-vault", true, true},
 };
-
-static struct sockaddr_in socket_address(const char *address, unsigned port)
-{
-    return (struct sockaddr_in){AF_INET, htons((uint16_t)port), {inet_addr(address)}};
-}
 
 static bool wait_for(int fd, short event, uint64_t deadline_ns)
 {
@@ -60,8 +48,8 @@ static void try_ports(const char *address, size_t n, int *ret)
     int fds[ARRAY_LEN(ports)];
 
     for (size_t i = 0; i < n; i++) {
-        const struct sockaddr_in to = socket_address(address, ports[i].number);
-        fds[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        const struct sockaddr_storage to = address_socket(address, ports[i].number);
+        fds[i] = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         ret[i] =
             fds[i] < 0 || connect(fds[i], (const struct sockaddr *)&to, sizeof to) < 0 ? errno : 0;
     }
@@ -151,61 +139,13 @@ bool doctor_ports(struct doctor *d)
     return d->n_servers || d->n_reports > 1;
 }
 
-/* Sends an echo request of that size, including the IP header, which must not be fragmented.
- * Returns 1 if it is answered, 0 if not, or a negated errno if it cannot be sent. */
-static int ping(const char *address, size_t size)
-{
-    const struct sockaddr_in to = socket_address(address, 0);
-    const int whole = IP_PMTUDISC_PROBE;
-    cleanup_close int fd = socket(AF_INET, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMP);
-    cleanup_free struct echo *request = xcalloc(1, size);
-
-    if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &whole, sizeof whole) < 0 ||
-        connect(fd, (const struct sockaddr *)&to, sizeof to) < 0)
-        return -errno;
-    /* The data is all zeros, so only the header counts for the checksum (RFC 792). */
-    *request = (struct echo){ICMP_ECHO, .id = (uint16_t)getpid(), .sequence = (uint16_t)size};
-    uint32_t sum = (uint32_t)htons(ICMP_ECHO << 8) + request->id + request->sequence;
-    while (sum >> 16)
-        sum = (sum & 0xffff) + (sum >> 16);
-    request->checksum = (uint16_t)~sum;
-    for (int i = 0; i < PINGS; i++) {
-        const uint64_t deadline_ns = clock_mono_ns(&clock_system) + (PING_NS << i);
-        struct {
-            uint8_t ip[20];
-            struct echo icmp;
-        } reply;
-        if (send(fd, request, size - sizeof reply.ip, 0) < 0)
-            return errno == EMSGSIZE ? 0 : -errno;
-        while (clock_mono_ns(&clock_system) < deadline_ns && wait_for(fd, POLLIN, deadline_ns))
-            if (recv(fd, &reply, sizeof reply, MSG_DONTWAIT) == sizeof reply &&
-                reply.icmp.type == ICMP_ECHOREPLY && reply.icmp.id == request->id &&
-                reply.icmp.sequence == request->sequence)
-                return 1;
-    }
-    return 0;
-}
-
-/* Returns the MTU that this machine assumes on the way there, or 0 if it has no route. */
-static size_t route_mtu(const char *address)
-{
-    const struct sockaddr_in to = socket_address(address, PORT_AGENT);
-    cleanup_close int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    int mtu = 0;
-    socklen_t size = sizeof mtu;
-
-    if (fd < 0 || connect(fd, (const struct sockaddr *)&to, sizeof to) < 0 ||
-        getsockopt(fd, IPPROTO_IP, IP_MTU, &mtu, &size) < 0)
-        return 0;
-    return (size_t)MIN(mtu, UINT16_MAX);
-}
-
 /* Returns 0, or -ENODEV unless flanneld has set up its backend vxlan. */
 static int read_vxlan(struct doctor *d, struct subnet_env *ret)
 {
     const char *text;
 
-    if (!if_nametoindex(VXLAN_LINK) || fleet_read_file(d->f, SUBNET_ENV_PATH, &text, NULL) < 0)
+    if ((!if_nametoindex(VXLAN_LINK) && !if_nametoindex("flannel-v6.1")) ||
+        fleet_read_file(d->f, SUBNET_ENV_PATH, &text, NULL) < 0)
         return -ENODEV;
     return subnet_env_parse(slice_str(text), ret, &(struct err){0}) < 0 ? -ENODEV : 0;
 }
@@ -217,7 +157,7 @@ bool doctor_mtu(struct doctor *d)
 
     for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
         const char *name = s->machine->name, *address = s->machine->address;
-        const size_t mtu = route_mtu(address);
+        const size_t mtu = ping_route_mtu(address);
         const int small = mtu ? ping(address, SMALL) : -ENETUNREACH;
         if (small <= 0)
             doctor_warning(d, "", "not checked: the MTU towards %s, because of ping: %s", name,
@@ -304,8 +244,7 @@ bool doctor_pod_network(struct doctor *d)
     for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
         const char *subnet = text_member(&d->f->a, s->json, "pod_subnet");
         const char *first = text_copy(&d->f->a, slice_of(subnet, strcspn(subnet, "/")));
-        struct in_addr parsed;
-        if (inet_pton(AF_INET, first, &parsed) != 1 || ping(s->machine->address, SMALL) <= 0)
+        if (!address_family(first) || ping(s->machine->address, SMALL) <= 0)
             continue;
         checked = true;
         if (ping(first, SMALL) <= 0)
