@@ -59,6 +59,13 @@ struct http_aws_key {
     const char *region; /* NULL: us-east-1 */
 };
 
+/* A body that is read from the beginning of a regular file. Its offset shows how much is sent. */
+struct http_file {
+    int fd;
+    uint64_t size;      /* In bytes. With 0 there is no file. */
+    const char *sha256; /* In hexadecimal. Only a request with an AWS key needs it. */
+};
+
 struct http_transfer;
 /* Everything is borrowed for the life of the transfer, except url and headers, which are copied. */
 struct http_transfer_conf {
@@ -66,13 +73,14 @@ struct http_transfer_conf {
     const char *url;
     const char *const *headers; /* "Name: value", ends with NULL; may be NULL */
     struct slice body;          /* p NULL: none */
-    struct http_aws_key aws;    /* for requests without a body */
+    struct http_aws_key aws;    /* for requests without a body, or with a file */
     uint64_t range_from;        /* asks for the bytes from this offset on */
     unsigned timeout_ms;        /* for all of it, redirects included; 0: none */
     /* Takes the next piece of the last response's body, whatever its status. A negative result
      * ends the transfer, with that code and the message in e. */
     int (*on_body)(struct http_transfer *t, struct slice piece, struct err *e);
     void *user;
+    struct http_file file; /* It takes the place of body. */
 };
 /* An on_body that appends to the struct buf in `user`. Returns 0, or ERR_LIMIT if that is full. */
 int http_body_to_buf(struct http_transfer *t, struct slice piece, struct err *e);

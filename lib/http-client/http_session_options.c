@@ -5,13 +5,12 @@
 #include "http-client/http_session_internal.h"
 
 /* S3 wants the hash of the body, which libcurl 7.88 does not send by itself. */
-#define AWS_EMPTY_BODY_HEADER                                                                      \
-    "x-amz-content-sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+#define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 /* PUT and POST without a body still say Content-Length: 0. */
 static bool sends_body(const struct http_transfer_conf *c)
 {
-    return c->body.p || c->method[0] == 'P';
+    return !c->file.size && (c->body.p || c->method[0] == 'P');
 }
 
 static void append(struct curl_slist **list, const char *line)
@@ -36,7 +35,9 @@ void transfer_copy_headers(struct http_transfer *t, const char *const *lines)
         add_header(t, *lines);
     if (t->conf.aws.id) {
         assert(!sends_body(&t->conf));
-        add_header(t, AWS_EMPTY_BODY_HEADER);
+        cleanup_free char *hash = xasprintf("x-amz-content-sha256: %s",
+                                            t->conf.file.size ? t->conf.file.sha256 : EMPTY_SHA256);
+        add_header(t, hash);
         t->has_credentials = true;
     }
     if (!sends_body(&t->conf))
@@ -139,10 +140,28 @@ static void set_aws_key(CURL *curl, const struct http_aws_key *key)
     libcurl.easy_setopt(curl, CURLOPT_PASSWORD, key->secret);
 }
 
+static size_t read_file(char *p, size_t size, size_t count, void *file)
+{
+    const ssize_t n = read(((const struct http_file *)file)->fd, p, size * count);
+
+    return n < 0 ? CURL_READFUNC_ABORT : (size_t)n;
+}
+
+static void set_file(CURL *curl, const struct http_file *file)
+{
+    (void)lseek(file->fd, 0, SEEK_SET);
+    libcurl.easy_setopt(curl, CURLOPT_UPLOAD, 1L);
+    libcurl.easy_setopt(curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)file->size);
+    libcurl.easy_setopt(curl, CURLOPT_READFUNCTION, read_file);
+    libcurl.easy_setopt(curl, CURLOPT_READDATA, file);
+}
+
 static void set_message(const struct http_transfer *t)
 {
     const struct http_transfer_conf *c = &t->conf;
 
+    if (c->file.size)
+        set_file(t->curl, &c->file);
     if (sends_body(c)) {
         libcurl.easy_setopt(t->curl, CURLOPT_POSTFIELDS, c->body.p ? (const char *)c->body.p : "");
         libcurl.easy_setopt(t->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
