@@ -193,7 +193,31 @@ int audit_has_chain(struct request *rq)
     return 0;
 }
 
-int audit_unwritable(struct request *rq)
+/* How many devices there are and how many of them work, by whether they are auxiliary. */
+struct tally {
+    size_t all[2], working[2];
+};
+
+static void tally_add(struct tally *t, const struct device *d, bool works)
+{
+    t->all[d->auxiliary]++;
+    t->working[d->auxiliary] += works;
+}
+
+static bool tally_fails(const struct tally *t)
+{
+    const bool auxiliary = !t->all[false];
+
+    return t->all[auxiliary] && !t->working[auxiliary];
+}
+
+static bool tally_is_degraded(const struct tally *t)
+{
+    return t->working[false] < t->all[false] || t->working[true] < t->all[true];
+}
+
+/* Returns 0, 1 if a device cannot even be made, or an error of the store. */
+static int check_stored(struct request *rq, struct tally *t)
 {
     struct json *table;
     int r = audit_stored(rq, AUDIT_TABLE, &table);
@@ -204,12 +228,27 @@ int audit_unwritable(struct request *rq)
         struct device *d;
         if (device_new(record, &(struct chain_head){0}, &d, &(struct err){0}) < 0)
             return 1;
-        r = d->kind->check ? d->kind->check(d) : 0;
+        tally_add(t, d, !d->kind->check || d->kind->check(d) == 0);
         device_free(d);
-        if (r == 0)
-            return 0;
     }
-    return table->n > 0;
+    return 0;
+}
+
+int audit_unwritable(struct request *rq)
+{
+    struct tally t = {0};
+
+    return check_stored(rq, &t) ?: tally_fails(&t);
+}
+
+bool audit_degraded(struct request *rq, bool standby)
+{
+    struct audit *a = rq->vault->audit;
+    struct tally t = {0};
+
+    if (audit_enabled(a) && a->degraded)
+        return true;
+    return standby && (check_stored(rq, &t) != 0 || tally_is_degraded(&t));
 }
 
 void audit_unload(struct audit *a)
@@ -277,17 +316,19 @@ static int tell_device(struct device *d, const struct request *rq, const struct 
 static int tell_all(struct audit *a, const struct request *rq, struct audit_facts *facts)
 {
     struct arena scratch;
-    int r = -EIO;
+    struct tally t = {0};
 
     arena_init(&scratch, SCRATCH_MAX);
     facts->headers = a->headers;
     add_verdict(facts, rq);
     for (size_t i = 0; i < a->n; i++) {
-        if (tell_device(a->devices[i], rq, facts, &scratch) == 0)
-            r = 0;
+        tally_add(&t, a->devices[i], tell_device(a->devices[i], rq, facts, &scratch) == 0);
         arena_reset(&scratch);
     }
     arena_deinit(&scratch);
+    const int r = tally_fails(&t) ? -EIO : 0;
+    if (a->degraded != tally_is_degraded(&t))
+        a->degraded = tally_is_degraded(&t);
     if (a->failing != (r < 0))
         a->failing = r < 0;
     return r;
@@ -301,6 +342,7 @@ bool audit_failing(struct audit *a)
 void audit_forget_failure(struct audit *a)
 {
     a->failing = false;
+    a->degraded = false;
 }
 
 static int tell(struct audit *a, const struct request *rq, struct slice error, bool response)

@@ -2,9 +2,10 @@
  * audit: every request and every answer, told to all devices before anything happens or is given
  * out.
  *
- * At least one enabled device must take the entry, or the request fails. Values are HMAC-SHA256
- * under the device's own salt. With chain=true an entry carries the hash of the one before it
- * (docs/formats/audit-chain.md). Any thread; a device writes one entry at a time.
+ * At least one enabled device must take the entry, or the request fails. Auxiliary devices count
+ * for that only if there are no others. Values are HMAC-SHA256 under the device's own salt. With
+ * chain=true an entry carries the hash of the one before it (docs/formats/audit-chain.md). Any
+ * thread; a device writes one entry at a time.
  */
 #ifndef VAULT_AUDIT_AUDIT_H
 #define VAULT_AUDIT_AUDIT_H
@@ -30,6 +31,8 @@ void audit_unload(struct audit *a);  /* at seal */
 bool audit_enabled(struct audit *a); /* cheap: no device at all */
 /* Returns whether no device has taken the last entry, so that its request has failed. */
 bool audit_failing(struct audit *a);
+/* Returns whether any device has missed the last entry or, on a standby, evidently would. */
+bool audit_degraded(struct request *rq, bool standby);
 /* For a node that may write no further entry, which would otherwise be failing for good. */
 void audit_forget_failure(struct audit *a);
 /* error: the text a refused request gets, or empty. 0, or negative: no device took it; the request

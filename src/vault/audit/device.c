@@ -80,6 +80,8 @@ static int common_options(struct device *d, const struct json *options, struct e
     if (r == 0)
         r = bool_option(options, "elide_list_responses", false, &d->format.elide_lists, e);
     if (r == 0)
+        r = bool_option(options, "auxiliary", false, &d->auxiliary, e);
+    if (r == 0)
         r = chain_option(d, options, e);
     if (r == 0 && prefix && strchr(prefix, '\n'))
         r = err_set(e, ERR_CONFIG, "prefix must not hold a line end");

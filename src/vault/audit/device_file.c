@@ -9,10 +9,13 @@
 
 #include "base/log.h"
 #include "vault/audit/device.h"
+#include "vault/core/field.h"
 
 #define TAIL_FIRST (64u * 1024) /* most last lines end within; else twice as much is read */
 
 #define READER_PAUSE_NS (10 * NS_PER_MS) /* between looks whether a FIFO has a reader */
+
+#define ROTATED_FILES_MAX 1000 /* A request waits while they are all renamed. */
 
 enum target { TO_FILE, TO_STDOUT, TO_NOTHING };
 
@@ -26,6 +29,7 @@ struct file {
     bool torn;   /* half a line stands in a pipe: the next entry begins with a line end */
     size_t most; /* bytes that can be written at once when there is room */
     int fd;
+    int64_t rotate_bytes, rotate_max_files; /* Both are 0 if the device does not rotate. */
 };
 
 static struct file *file_of(struct device *d)
@@ -56,6 +60,23 @@ static enum target target_of(const char *name)
                                               : TO_FILE;
 }
 
+static int parse_rotation(const struct json *options, struct file *f, struct err *e)
+{
+    const struct slice bytes = json_get_str(options, "rotate_bytes");
+    const struct slice files = json_get_str(options, "rotate_max_files");
+
+    if (!bytes.n && !files.n)
+        return 0;
+    if (f->target != TO_FILE || !bytes.n || !files.n || field_i64(bytes, &f->rotate_bytes) < 0 ||
+        field_i64(files, &f->rotate_max_files) < 0 || f->rotate_bytes < 1 ||
+        f->rotate_max_files < 1 || f->rotate_max_files > ROTATED_FILES_MAX)
+        return err_set(
+            e, ERR_CONFIG,
+            "rotation needs a file, rotate_bytes above 0, and rotate_max_files from 1 to %d",
+            ROTATED_FILES_MAX);
+    return 0;
+}
+
 static int make(const struct json *options, struct device **ret, struct err *e)
 {
     const char *name = device_option(options, "file_path");
@@ -69,7 +90,7 @@ static int make(const struct json *options, struct device **ret, struct err *e)
     f->fd = -1;
     f->most = SIZE_MAX;
     f->target = target_of(name);
-    int r = parse_mode(device_option(options, "mode"), f, e);
+    int r = parse_mode(device_option(options, "mode"), f, e) ?: parse_rotation(options, f, e);
     if (r < 0) {
         free(f);
         return r;
@@ -294,12 +315,47 @@ static int append(struct file *f, struct slice line)
     return 0;
 }
 
+/* Number 0 is the file that is being written. The caller frees the name. */
+static char *rotated_name(const struct file *f, int64_t number)
+{
+    return number ? xasprintf("%s.%" PRId64, f->name, number) : xstrdup(f->name);
+}
+
+/* Only the files before the first free number move, so a rotation that fails again and again does
+ * not push out one file each time. */
+static int shift_files(const struct file *f)
+{
+    int64_t n = 0;
+
+    for (; n < f->rotate_max_files; n++) {
+        cleanup_free char *name = rotated_name(f, n);
+        if (access(name, F_OK) < 0)
+            break;
+    }
+    for (; n > 0; n--) {
+        cleanup_free char *from = rotated_name(f, n - 1), *to = rotated_name(f, n);
+        if (rename(from, to) < 0)
+            return -errno;
+    }
+    return 0;
+}
+
+static int rotate_if_full(struct file *f, size_t more, uint64_t deadline_ns)
+{
+    const off_t size = f->rotate_bytes ? lseek(f->fd, 0, SEEK_END) : 0;
+
+    if (size <= 0 || size + (off_t)more <= f->rotate_bytes)
+        return 0;
+    file_close(&f->d);
+    return shift_files(f) ?: open_until(f, deadline_ns, NULL);
+}
+
 static int put(struct file *f, struct slice line, uint64_t deadline_ns)
 {
     int r = open_until(f, deadline_ns, NULL);
 
     if (r == 0 && f->regular)
-        return append(f, line);
+        return rotate_if_full(f, line.n, deadline_ns) ?: append(f, line);
     if (r == 0 && f->torn)
         r = send_all(f, SLICE_LIT("\n"), deadline_ns);
     return r == 0 ? send_all(f, line, deadline_ns) : r;

@@ -11,9 +11,10 @@
 
 struct audit {
     struct vault *vault;
-    uint8_t seed[32];     /* what new devices' secrets are derived from, with the request's id */
-    _Atomic bool active;  /* there is a device, or there was one when it was sealed */
-    _Atomic bool failing; /* No device has taken the last entry. */
+    uint8_t seed[32];      /* what new devices' secrets are derived from, with the request's id */
+    _Atomic bool active;   /* there is a device, or there was one when it was sealed */
+    _Atomic bool failing;  /* No device has taken the last entry. */
+    _Atomic bool degraded; /* Some device has not taken it. */
     pthread_rwlock_t lock;
     /* Under the lock; entries hold it for reading while they are written. */
     struct device **devices;

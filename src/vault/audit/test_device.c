@@ -109,6 +109,8 @@ static void options_are_checked(void **state)
         const char *type, *options, *error;
     } cases[] = {
         {"file", "", "file_path is required"},
+        {"file", "\"path\":\"/x\",\"rotate_bytes\":\"1\"",
+         "rotation needs a file, rotate_bytes above 0, and rotate_max_files from 1 to 1000"},
         {"nosuch", "", "unknown backend type: \"nosuch\""},
         {"file", "\"path\":\"/x\",\"format\":\"yaml\"", "unknown format type \"yaml\""},
         {"file", "\"path\":\"/x\",\"mode\":\"rw\"",
@@ -643,6 +645,20 @@ static void check_foresees_a_failure_and_makes_no_file(void **state)
     assert_int_equal(access(at("unmade.log"), F_OK), -1);
 }
 
+static void rotation_by_size_keeps_the_newest_files(void **state)
+{
+    struct device *d = file_device(at("log"), ",\"rotate_bytes\":\"4\",\"rotate_max_files\":\"2\"");
+    static const char *const entries[] = {"1", "2", "3", "4", "too long", "5"};
+
+    for (size_t i = 0; i < ARRAY_LEN(entries); i++)
+        assert_int_equal(put(d, entries[i]), 0);
+    assert_string_equal(content(at("log")), "5\n");
+    assert_string_equal(content(at("log.1")), "too long\n");
+    assert_string_equal(content(at("log.2")), "3\n4\n");
+    assert_int_equal(access(at("log.3"), F_OK), -1);
+    device_free(d);
+}
+
 int main(void)
 {
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
@@ -655,6 +671,7 @@ int main(void)
         T(jsonx_lines_are_xml),
         T(full_disk_fails_the_entry),
         T(check_foresees_a_failure_and_makes_no_file),
+        T(rotation_by_size_keeps_the_newest_files),
         T(half_a_line_is_taken_back),
         T(rotated_file_is_opened_anew_at_the_signal),
         T(file_that_cannot_be_opened_is_tried_again),

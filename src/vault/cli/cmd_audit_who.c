@@ -174,10 +174,11 @@ static int read_file(struct search *s, const char *file)
     return r;
 }
 
-/* The log of the server's first file device, or NULL after a message. */
+/* The log of the server's first file device, or NULL after a message. Auxiliary ones come last. */
 static const char *log_of_server(struct cli *c)
 {
     struct api_secret *devices = NULL;
+    const char *last_choice = NULL;
     struct stat st;
 
     if (api_read(c, "sys/audit", NULL, &devices) < 0) {
@@ -191,9 +192,16 @@ static const char *log_of_server(struct cli *c)
         const struct json *options = json_get(device, "options");
         const struct slice newer = json_get_str(options, "file_path");
         const char *file = cli_str(c, newer.n ? newer : json_get_str(options, "path"));
-        if (*file == '/' && (stat(file, &st) < 0 || S_ISREG(st.st_mode)))
+        const struct slice option = json_get_str(options, "auxiliary");
+        bool auxiliary = false;
+        if (*file != '/' || (stat(file, &st) == 0 && !S_ISREG(st.st_mode)))
+            continue;
+        if (!option.n || field_bool(option, &auxiliary) < 0 || !auxiliary)
             return file;
+        last_choice = last_choice ?: file;
     }
+    if (last_choice)
+        return last_choice;
     cli_fail(c, 1,
              "The server has no audit device that writes a file. Name the log's files after "
              "the path, or - for stdin.");

@@ -98,6 +98,8 @@ static int health(struct request *rq)
         out_bool(rq, "audit_failing", true);
     if (!sealed && !ha.active && req_bool(rq, "check_audit"))
         out_bool(rq, "audit_unwritable", audit_unwritable(rq) != 0);
+    if (!sealed && req_bool(rq, "check_audit") && audit_degraded(rq, !ha.active))
+        out_bool(rq, "audit_degraded", true);
     if (raft_node_of(rq->vault))
         out_bool(rq, "removed_from_cluster", ha.removed);
     seal_status_redact(rq, out(rq));
