@@ -1,0 +1,44 @@
+#include "fleet/monitor/audit_log.h"
+
+#include "fleet/client/vault.h"
+
+/* All files together take 512 MB, which is about a quarter of a million requests. */
+#define ROTATE_BYTES "64000000"
+#define ROTATE_FILES "7"
+
+int audit_log_enable(struct fleet *f, struct err *e)
+{
+    struct json *device = text_object(&f->a, "type", "file", "description", "stead's fleet", NULL);
+    struct json *enabled = NULL;
+    int r = vault_call(f, "GET", "sys/audit", NULL, &enabled, e);
+    const struct json *devices = json_get(enabled, "data");
+
+    if (r < 0 || (devices && devices->n))
+        return r;
+    /* It has no chain, because standbys would then serve no reads. */
+    json_set_cstr(device, "options",
+                  text_object(&f->a, "file_path", AUDIT_LOG_FILE, "auxiliary", "true",
+                              "rotate_bytes", ROTATE_BYTES, "rotate_max_files", ROTATE_FILES,
+                              NULL));
+    r = vault_call(f, "PUT", "sys/audit/stead-fleet", device, NULL, e);
+    if (r != ERR_USAGE)
+        return r;
+    fprintf(stderr, "    warning: the audit log stays off: %s\n", e->msg);
+    return 0;
+}
+
+const char *audit_log_warning(struct fleet *f, const struct json *health)
+{
+    struct json *again = NULL;
+    struct err e = {0};
+
+    if (!json_get_bool(health, "audit_degraded", false))
+        return NULL;
+    /* vault knows only how its last entry fared, so this makes another. */
+    (void)vault_call_anonymous(f, "GET", VAULT_STORE "/audit-probe", NULL, NULL, &e);
+    const int r = vault_call_anonymous(f, "GET", "sys/health?standbyok=true&check_audit=true", NULL,
+                                       &again, &e);
+    if (r == 0 && !json_get_bool(again, "audit_degraded", false))
+        return NULL;
+    return "one of vault's devices cannot write its audit log";
+}

@@ -1,0 +1,21 @@
+/*
+ * audit_log: the audit device that a new fleet's vault gets.
+ *
+ * It is auxiliary, so a device that the operator adds still sees every request that succeeds.
+ */
+#ifndef FLEET_AUDIT_LOG_H
+#define FLEET_AUDIT_LOG_H
+
+#include "fleet/fleet.h"
+
+/* vault's unit makes the directory on each server. logrotate takes only the files named *.log. */
+#define AUDIT_LOG_FILE "/var/log/stead-vault/fleet-audit.jsonl"
+
+/* Enables the device, unless vault has any. The task needs the root token. If vault refuses the
+ * device, that is a warning on standard error. Returns 0 or a failure of vault_call. */
+int audit_log_enable(struct fleet *f, struct err *e);
+/* Returns a sentence if one of the audit devices fails on this server, or NULL. health is the
+ * response to sys/health with check_audit. */
+const char *audit_log_warning(struct fleet *f, const struct json *health);
+
+#endif
