@@ -31,6 +31,7 @@ PROGRAMS = {
     "PEER_KUBECTL": "kubectl" + FROM_CONDA,
     "PEER_CONTAINERD": "containerd 1.6, with its shim beside it (Debian's package is containerd)",
     "PEER_CRITEST": "critest of cri-tools 1.34",
+    "PEER_SEAWEEDFS": "weed of SeaweedFS 4.18" + FROM_CONDA,
     "PEER_TOFU": "OpenTofu" + FROM_CONDA,
     "PEER_TERRAFORM_VAULT": "terraform-provider-vault" + FROM_CONDA,
     "PEER_CONSUL_TEMPLATE": "HashiCorp's consul-template 0.41",

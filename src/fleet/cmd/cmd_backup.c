@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "cli/text_table.h"
 #include "fleet/backup/archive.h"
+#include "fleet/backup/offsite.h"
 #include "fleet/cmd/command.h"
 #include "fleet/client/etcd.h"
 #include "fleet/registry.h"
@@ -62,20 +63,23 @@ static const char *time_text(struct fleet *f, int64_t time_s, bool for_name)
     return text_fmt(&f->a, "%s", text);
 }
 
-static int verify_in(struct fleet *f, const char *path, const char *scratch, struct err *e)
+static int verify_in(struct fleet *f, const char *name, const char *scratch, struct err *e)
 {
     struct manifest m = {0};
     int64_t revision = 0;
-    int r = archive_read_file(&f->a, path, ARCHIVE_ETCD, scratch, &m, e);
+    const char *path = name;
+    cleanup_close int fetched = -1;
+    int r = offsite_fetch(&f->a, &path, &fetched, e);
 
+    r = r ?: archive_read_file(&f->a, path, ARCHIVE_ETCD, scratch, &m, e);
     r = r ?: snapshot_verify_etcd(f, scratch, &revision, e);
     if (r == 0 && revision != m.revision)
-        r = err_say(e, ERR_DATA_DAMAGED, "%s has the snapshot of another revision", path);
+        r = err_say(e, ERR_DATA_DAMAGED, "%s has the snapshot of another revision", name);
     if (r == 0 && m.roster.settings.storage == STORAGE_RAFT)
         r = archive_read_file(&f->a, path, ARCHIVE_VAULT, scratch, &m, e)
                 ?: snapshot_verify_vault(f, scratch, e);
     if (r == 0)
-        printf("%s is complete: the fleet %s at revision %" PRId64 ", saved by %s on %s\n", path,
+        printf("%s is complete: the fleet %s at revision %" PRId64 ", saved by %s on %s\n", name,
                m.roster.settings.id, m.revision, m.server, time_text(f, m.time_s, false));
     return r;
 }
@@ -287,6 +291,19 @@ static void record_failure(struct fleet *f, const char *message)
         fprintf(stderr, "stead backup: %s\n", e.msg);
 }
 
+/* The record follows the copy, so an interrupted one does not count as a backup. Old files go even
+ * if it fails, because they would otherwise fill the disk. */
+static int finish(struct fleet *f, const struct backup *b, struct err *e)
+{
+    printf("%s/%s\n", b->dir, b->name);
+    const int sent = offsite_send(f, b->dir, b->name, e);
+    int r = record_success(f, b, e);
+
+    if (r == 0 && b->options->keep)
+        r = remove_old(f, b, e);
+    return r ?: sent;
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
@@ -302,11 +319,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     cleanup_close int lock = r < 0 ? r : fleet_lock("backup", LOCK_WAIT_MS, e);
     if (lock < 0)
         return lock;
-    r = make(f, &b, e);
-    if (r == 0) {
-        printf("%s/%s\n", b.dir, b.name);
-        r = record_success(f, &b, e) ?: o->keep ? remove_old(f, &b, e) : 0;
-    }
+    r = make(f, &b, e) ?: finish(f, &b, e);
     if (r < 0)
         record_failure(f, e->msg);
     return r;
@@ -317,8 +330,13 @@ const struct command command_backup = {
     .help =
         "Saves the fleet's etcd and vault in one file, verifies that, and prints its name. Type "
         "this on a server; stead-backup.timer does so on each, every six hours.\n\n"
-        "The file has etcd's keys in clear, and vault's secrets sealed. Copy it to another "
-        "machine. 'stead restore' needs it and the unseal keys.\n",
+        "The file has etcd's keys in clear, and vault's secrets sealed. 'stead restore' needs it "
+        "and the unseal keys.\n\n"
+        "With 'stead config set', backup-to or backup-command copies each file off the machine. If "
+        "that fails, the file stays and the exit status is 1.\n\n"
+        "--verify also takes s3://BUCKET/KEY. It then reads AWS_ACCESS_KEY_ID, "
+        "AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, AWS_ENDPOINT_URL and "
+        "AWS_CA_BUNDLE.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,
     .anywhere = true,

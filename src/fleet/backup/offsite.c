@@ -1,0 +1,153 @@
+#include "fleet/backup/offsite.h"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/process.h"
+#include "fleet/backup/archive.h"
+#include "fleet/backup/s3.h"
+
+#define SHELL         "/bin/bash" /* Debian 12's sh has no pipefail. */
+#define COMMAND_MAX_S (5 * 3600)  /* It ends before the timer's next backup. */
+#define PROGRESS_S    5
+#define GRACE_NS      (10 * NS_PER_S)
+
+static const char *variable(const char *name, const char *otherwise)
+{
+    const char *value = getenv(name);
+
+    return value && *value ? value : otherwise;
+}
+
+int offsite_command_check(const char *value, struct err *e)
+{
+    const struct process_conf conf = {(const char *const[]){SHELL, "-n", NULL},
+                                      .input = slice_str(value), .output = PROCESS_CAPTURE_BOTH};
+    cleanup_buf struct buf unused = {.max = 1}; /* bash would quote the command. */
+    struct process_result result;
+
+    if (!slice_trim(conf.input, " \t\r\n").n)
+        return err_say(e, ERR_USAGE,
+                       "expected a command that reads the backup from standard input");
+    if (process_run(&conf, &(struct process_limits){GRACE_NS}, &unused, &result, e) < 0)
+        return ERR_USAGE;
+    return result.status ? err_say(e, ERR_USAGE, "'bash -n' finds a syntax error in the command")
+                         : 0;
+}
+
+static int wait_for_command(pid_t pid, int fd, struct err *e)
+{
+    for (int s = PROGRESS_S; !process_ends_within(pid, PROGRESS_S * NS_PER_S); s += PROGRESS_S) {
+        fprintf(stderr, "backup-command: %jd MB read\n",
+                (intmax_t)lseek(fd, 0, SEEK_CUR) / 1000000);
+        if (s >= COMMAND_MAX_S) {
+            (void)process_stop(pid, false, SIGTERM, GRACE_NS);
+            (void)process_wait(pid);
+            return err_say(e, ERR_DEADLINE, "it was stopped after %d hours", COMMAND_MAX_S / 3600);
+        }
+    }
+    const int code = process_exit_code(process_wait(pid));
+    return code ? err_say(e, ERR_UNAVAILABLE, "it has exited with %d", code) : 0;
+}
+
+/* The command gets the file itself, because the end of a pipe would look the same after a crash.
+ * Its text goes through the environment, since all users can read arguments. */
+static int send_to_command(struct fleet *f, int fd, const char *name, struct err *e)
+{
+    static const char *const argv[] = {
+        SHELL, "-eo", "pipefail", "-c", "eval \"$STEAD_BACKUP_COMMAND\"", NULL};
+    const char *command;
+    pid_t pid = 0;
+    const int r = fleet_get_secret(f, "backup-command", &command, e);
+
+    if (r < 0 || !*command)
+        return r;
+    const char *const env[] = {text_fmt(&f->a, "STEAD_BACKUP_COMMAND=%s", command),
+                               text_fmt(&f->a, "STEAD_BACKUP_NAME=%s", name),
+                               text_fmt(&f->a, "HOME=%s", variable("HOME", "/root")), NULL};
+    const int stdio[] = {fd, STDERR_FILENO, STDERR_FILENO};
+    const struct process_conf conf = {argv, .env_extra = env, .dir = "/", .stdio = stdio};
+    const mode_t mask = umask(077);
+    const int started = process_start(&conf, &pid, e);
+    umask(mask);
+    return started ?: wait_for_command(pid, fd, e);
+}
+
+static const char *setting(struct fleet *f, const char *key)
+{
+    return settings_config(&f->a, &f->roster.settings, ROLE_SERVER, key);
+}
+
+static int send_to_s3(struct fleet *f, int fd, const char *name, struct err *e)
+{
+    const struct slice prefix = slice_trim(slice_str(setting(f, "backup-to")), "/");
+    struct s3_store store = {setting(f, "backup-s3-endpoint"), setting(f, "backup-s3-region"),
+                             .ca_file = ""};
+
+    if (!prefix.n)
+        return 0;
+    const char *location = text_fmt(&f->a, "%.*s/%s", SLICE_ARG(prefix), name);
+    int r = fleet_get_secret(f, "backup-s3-credentials", &store.credentials, e);
+    if (r == 0 && !*store.credentials)
+        return err_say(e, ERR_CONFIG, "backup-s3-credentials is not set");
+    r = r ?: s3_put(&f->a, &store, location, fd, e);
+    if (r == 0)
+        fprintf(stderr, "copied to %s\n", location);
+    return r;
+}
+
+int offsite_send(struct fleet *f, const char *dir, const char *name, struct err *e)
+{
+    static const struct {
+        const char *setting;
+        int (*send)(struct fleet *f, int fd, const char *name, struct err *e);
+    } destinations[] = {{"backup-to", send_to_s3}, {"backup-command", send_to_command}};
+    const char *path = text_fmt(&f->a, "%s/%s", dir, name);
+    int first = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(destinations); i++) {
+        struct err why = {0};
+        cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+        const int r =
+            fd < 0 ? err_set(&why, -errno, "open it") : destinations[i].send(f, fd, name, &why);
+        if (r < 0 && first == 0)
+            first = err_say(e, r, "the file is saved, but not copied: %s: %s",
+                            destinations[i].setting, why.msg);
+    }
+    return first;
+}
+
+int offsite_fetch(struct arena *a, const char **path, int *ret_fd, struct err *e)
+{
+    if (!slice_starts(slice_str(*path), SLICE_LIT(S3_SCHEME)))
+        return 0;
+    const char *id = variable("AWS_ACCESS_KEY_ID", ""),
+               *key = variable("AWS_SECRET_ACCESS_KEY", "");
+    const struct s3_store store = {
+        variable("AWS_ENDPOINT_URL_S3", variable("AWS_ENDPOINT_URL", "")),
+        variable("AWS_REGION", variable("AWS_DEFAULT_REGION", "")),
+        text_fmt(a, "%s:%s:%s", id, key, variable("AWS_SESSION_TOKEN", "")),
+        variable("AWS_CA_BUNDLE", ""),
+    };
+    const char *slash = strrchr(*path + strlen(S3_SCHEME), '/');
+    if (!slash || !slash[1])
+        return err_say(e, ERR_USAGE, "name one backup, as in s3://BUCKET/PREFIX/FILE.tar");
+    if (!*id || !*key)
+        return err_say(
+            e, ERR_USAGE,
+            "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL");
+    /* Without a name, the copy cannot be left behind. */
+    cleanup_free char *name = xasprintf("%s/stead-backup-XXXXXX", variable("TMPDIR", "/var/tmp"));
+    cleanup_close int fd = mkostemp(name, O_CLOEXEC);
+    if (fd < 0 || unlink(name) < 0)
+        return err_set(e, -errno, "make %s", name);
+    const int r = s3_get(a, &store, *path, fd, e)
+                      ?: archive_read(a, fd, NULL, NULL, &(struct manifest){0}, e);
+    if (r < 0)
+        return r == ERR_USAGE ? r : err_wrap(e, r, "%s", *path);
+    *path = text_fmt(a, "/proc/self/fd/%d", fd);
+    *ret_fd = take_fd(&fd);
+    return 0;
+}

@@ -1,0 +1,152 @@
+#include "fleet/backup/s3.h"
+
+#include <openssl/evp.h>
+#include <openssl/md5.h>
+#include <poll.h>
+
+#include "base/base64.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "crypto/digest.h"
+#include "http-client/http.h"
+
+#define PUT_MAX    (UINT64_C(5) << 30) /* S3 takes no more bytes in one request. */
+#define TRIES      3 /* S3 expects its clients to repeat a request after a status 5xx. */
+#define PAUSE_MS   1000
+#define CONNECT_MS 10000
+/* A transfer that is slower than this for so long has stalled. */
+#define SLOW_BYTES  1024
+#define SLOW_S      120
+#define PROGRESS_NS (2 * NS_PER_S)
+
+struct copy {
+    struct arena *a;
+    const char *location;
+    int fd;
+    struct http_transfer_conf request;
+    const char *md5_header; /* Only an upload has it. */
+    uint64_t show_ns;       /* When the progress is shown next. */
+    char refusal[512];      /* The beginning of an error response, which has its code. */
+};
+
+/* Both directions move the file's offset. */
+static bool show_progress(void *copy)
+{
+    struct copy *c = copy;
+    const uint64_t now_ns = clock_mono_ns(&clock_system), size = c->request.file.size;
+
+    if (now_ns >= c->show_ns) {
+        fprintf(stderr, "%s: %jd%s MB\n", c->location,
+                (intmax_t)lseek(c->fd, 0, SEEK_CUR) / 1000000,
+                size ? text_fmt(c->a, " of %" PRIu64, size / 1000000) : "");
+        c->show_ns = now_ns + PROGRESS_NS;
+    }
+    return false;
+}
+
+static int take_body(struct http_transfer *t, struct slice piece, struct err *e)
+{
+    struct copy *c = http_transfer_user(t);
+    const size_t n = strlen(c->refusal);
+
+    if (c->md5_header || http_transfer_result(t)->status != 200) {
+        snprintf(c->refusal + n, sizeof c->refusal - n, "%.*s", SLICE_ARG(piece));
+        return 0;
+    }
+    const int r = file_write_fd(c->fd, piece);
+    return r < 0 ? err_set(e, r, "write its copy") : 0;
+}
+
+static int attempt(struct http_session *session, struct copy *c, struct err *e)
+{
+    *c->refusal = 0;
+    if (!c->md5_header && (lseek(c->fd, 0, SEEK_SET) < 0 || ftruncate(c->fd, 0) < 0))
+        return err_set(e, -errno, "empty its copy");
+    struct http_transfer *t = http_transfer_new(session, &c->request);
+    const int r = http_transfer_run(t, e);
+    const unsigned status = http_transfer_result(t)->status;
+
+    http_transfer_free(t);
+    if (status == 200 || (r < 0 && status < 300))
+        return r;
+    return err_say(e, status >= 500 || status == 429 ? ERR_UNAVAILABLE : ERR_CONFIG,
+                   "the store responds with %u %s", status, s3_error_code(c->a, c->refusal));
+}
+
+static int transfer(struct copy *c, const struct s3_store *store, struct err *e)
+{
+    const struct http_session_conf conf = {.user_agent = "stead/" STEAD_VERSION,
+                                           .ca_file = *store->ca_file ? store->ca_file : NULL,
+                                           .connect_ms = CONNECT_MS,
+                                           .slow_bytes = SLOW_BYTES,
+                                           .slow_s = SLOW_S,
+                                           .cancelled = show_progress,
+                                           .ctx = c};
+    const char *region = *store->region ? store->region : S3_DEFAULT_REGION;
+    cleanup_http_session struct http_session *session = NULL;
+    int r = *store->endpoint ? s3_endpoint_check(store->endpoint, e) : 0;
+
+    r = r ?: s3_location_check(c->location, e) ?: s3_region_check(region, e);
+    r = r ?: s3_credentials_check(store->credentials, e) ?: http_session_new(&conf, &session, e);
+    if (r < 0)
+        return r;
+    char *rest = arena_dup(c->a, store->credentials, strlen(store->credentials));
+    c->request.aws.id = strsep(&rest, ":");
+    c->request.aws.secret = strsep(&rest, ":");
+    c->request.aws.region = region;
+    const char *token = rest && *rest ? text_fmt(c->a, "x-amz-security-token: %s", rest) : NULL;
+    const char *const headers[] = {token, c->md5_header, NULL};
+    c->request.headers = token ? headers : headers + 1;
+    c->request.url = s3_url(c->a, store->endpoint, region, c->location);
+    c->request.on_body = take_body;
+    c->request.user = c;
+    c->show_ns = clock_mono_ns(&clock_system) + PROGRESS_NS;
+    for (int i = 1; (r = attempt(session, c, e)) == ERR_UNAVAILABLE && i < TRIES; i++)
+        poll(NULL, 0, i * PAUSE_MS);
+    c->request.headers = NULL;
+    return r;
+}
+
+static int hash_file(int fd, const EVP_MD *kind, uint8_t *ret, struct err *e)
+{
+    EVP_MD_CTX *ctx = EVP_MD_CTX_new();
+    bool good = ctx && EVP_DigestInit(ctx, kind);
+    uint8_t piece[64 * 1024];
+    ssize_t n = 0;
+
+    for (off_t at = 0; good && (n = pread(fd, piece, sizeof piece, at)) > 0; at += n)
+        good = EVP_DigestUpdate(ctx, piece, (size_t)n);
+    const int code = n < 0 ? -errno : -ENOTSUP;
+    good = good && n == 0 && EVP_DigestFinal(ctx, ret, NULL);
+    EVP_MD_CTX_free(ctx);
+    return good ? 0 : err_set(e, code, "compute the file's %s", EVP_MD_get0_name(kind));
+}
+
+/* The signature covers the SHA-256, but some stores compare only the MD5 with what they receive. */
+int s3_put(struct arena *a, const struct s3_store *store, const char *location, int fd,
+           struct err *e)
+{
+    uint8_t sha[SHA256_BYTES] = {0}, md5[MD5_DIGEST_LENGTH] = {0};
+    char md5_text[2 * sizeof md5] = "";
+    struct stat st;
+
+    if (fstat(fd, &st) < 0)
+        return err_set(e, -errno, "look at the file");
+    if ((uint64_t)st.st_size > PUT_MAX)
+        return err_say(e, ERR_LIMIT, "S3 takes at most 5 GiB at once: use backup-command instead");
+    const int r = hash_file(fd, EVP_sha256(), sha, e) ?: hash_file(fd, EVP_md5(), md5, e);
+    if (r < 0)
+        return r;
+    base64_encode(md5, sizeof md5, md5_text);
+    const struct http_file file = {fd, (uint64_t)st.st_size,
+                                   text_hex(a, slice_of(sha, sizeof sha))};
+    struct copy c = {
+        a, location, fd, {"PUT", .file = file}, text_fmt(a, "Content-MD5: %s", md5_text)};
+    return transfer(&c, store, e);
+}
+
+int s3_get(struct arena *a, const struct s3_store *store, const char *location, int fd,
+           struct err *e)
+{
+    return transfer(&(struct copy){a, location, fd}, store, e);
+}

@@ -1,0 +1,24 @@
+/*
+ * s3: copies a file to an S3 store or from it, in pieces, with progress on standard error.
+ *
+ * libcurl signs the requests. No redirect is followed, and no credentials are looked for.
+ */
+#ifndef FLEET_S3_H
+#define FLEET_S3_H
+
+#include "fleet/backup/s3_name.h"
+
+/* The values are those of s3_name.h. All but the credentials may be "" for the default. */
+struct s3_store {
+    const char *endpoint, *region, *credentials, *ca_file;
+};
+
+/* fd is a regular file, and stays the caller's. A failure that may pass is tried again. Both return
+ * 0, ERR_USAGE for a bad value, ERR_CONFIG if the store refuses, ERR_UNAVAILABLE or a negated
+ * errno. s3_put has the store verify checksums, and returns ERR_LIMIT for a file of over 5 GiB. */
+int s3_put(struct arena *a, const struct s3_store *store, const char *location, int fd,
+           struct err *e);
+int s3_get(struct arena *a, const struct s3_store *store, const char *location, int fd,
+           struct err *e);
+
+#endif

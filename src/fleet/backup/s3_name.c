@@ -1,0 +1,81 @@
+#include "fleet/backup/s3_name.h"
+
+#include "wire/http/http_url.h"
+
+#define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+#define LOCATION_MAX 1024 /* S3 allows a key so many bytes. */
+#define LABEL_MAX    63 /* Buckets and regions become labels in DNS, and error codes are shorter. */
+
+/* Releases of libcurl differ in how they sign escaped characters, and all drop "." and "..". */
+static bool is_plain_path(const char *path)
+{
+    return !path[strspn(path, ALNUM "-_./")] && !strstr(path, "//") && !strstr(path, "/.");
+}
+
+int s3_location_check(const char *value, struct err *e)
+{
+    if (!slice_starts(slice_str(value), SLICE_LIT(S3_SCHEME)))
+        return err_say(e, ERR_USAGE, "expected s3://BUCKET/PREFIX");
+    const char *bucket = value + strlen(S3_SCHEME);
+    const size_t n = strcspn(bucket, "/");
+    if (n == 0 || n > LABEL_MAX || strlen(bucket) > LOCATION_MAX)
+        return err_say(e, ERR_USAGE,
+                       "a bucket's name has 1 to %d bytes, and at most %d with its path", LABEL_MAX,
+                       LOCATION_MAX);
+    if (!is_plain_path(bucket - 1))
+        return err_say(e, ERR_USAGE,
+                       "each part after s3:// consists of letters, digits, '-', '_' and '.', and "
+                       "does not begin with '.'");
+    return 0;
+}
+
+int s3_endpoint_check(const char *value, struct err *e)
+{
+    struct http_url url;
+
+    if (http_url_parse(value, &url) == 0 && is_plain_path((const char *)url.target.p))
+        return 0;
+    return err_say(e, ERR_USAGE, "expected an endpoint such as https://s3.example.com:9000");
+}
+
+int s3_region_check(const char *value, struct err *e)
+{
+    const size_t n = strspn(value, ALNUM "-_");
+
+    if (n > 0 && n <= LABEL_MAX && !value[n])
+        return 0;
+    return err_say(e, ERR_USAGE, "expected a region such as " S3_DEFAULT_REGION);
+}
+
+int s3_credentials_check(const char *value, struct err *e)
+{
+    const char *colon = strchr(value, ':');
+    bool good = colon && colon > value && colon[1] && colon[1] != ':';
+
+    for (const char *p = value; *p; p++)
+        good &= *p > ' ' && *p <= '~';
+    return good ? 0
+                : err_say(e, ERR_USAGE, "expected ACCESS_KEY_ID:SECRET_ACCESS_KEY, without spaces");
+}
+
+const char *s3_url(struct arena *a, const char *endpoint, const char *region, const char *location)
+{
+    const struct slice base = slice_trim(slice_str(endpoint), "/");
+    const char *path = location + strlen(S3_SCHEME);
+    const int n = (int)strcspn(path, "/._");
+
+    if (base.n)
+        return text_fmt(a, "%.*s/%s", SLICE_ARG(base), path);
+    /* Amazon's certificate covers only the buckets whose names are one label. */
+    if (path[n] == '/')
+        return text_fmt(a, "https://%.*s.s3.%s.amazonaws.com%s", n, path, region, path + n);
+    return text_fmt(a, "https://s3.%s.amazonaws.com/%s", region, path);
+}
+
+const char *s3_error_code(struct arena *a, const char *body)
+{
+    const char *tag = strstr(body, "<Code>"), *code = tag ? tag + strlen("<Code>") : "";
+
+    return text_ascii(a, slice_of(code, strspn(code, ALNUM)), LABEL_MAX);
+}
