@@ -24,6 +24,8 @@ static const struct opt cri_opts[] = {
                  "run only images that are named by digest, or signed with a key of `rkt trust`"),
     OPT_STR("metrics-address", struct cri_conf, metrics_address, .arg = "HOST:PORT",
             .help = "serve Prometheus' metrics there, at /metrics"),
+    OPT_STR("metrics-socket", struct cri_conf, metrics_socket, .arg = "PATH",
+            .help = "serve them on this Unix socket"),
     OPT_END,
 };
 

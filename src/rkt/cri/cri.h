@@ -21,7 +21,7 @@ enum cgroup_driver { DRIVER_CGROUPFS, DRIVER_SYSTEMD, DRIVER_AUTO };
 
 /* The flags of `rkt cri`. */
 struct cri_conf {
-    char *listen, *cni_conf_dir, *metrics_address;
+    char *listen, *cni_conf_dir, *metrics_address, *metrics_socket;
     char **cni_bin_dirs;
     char **registry_mirrors; /* HOST=URL */
     int cgroup_driver;       /* enum cgroup_driver, as cgroup_driver_choose leaves it */

@@ -78,10 +78,10 @@ static uint64_t now_ns(const void *app)
 int cri_metrics_new(struct cri *cri, struct grpc_methods *methods, struct cri_metrics **ret,
                     struct err *e)
 {
-    const char *address = cri->conf->metrics_address;
+    const char *address = cri->conf->metrics_address ?: "", *path = cri->conf->metrics_socket ?: "";
     uint16_t port = 0;
 
-    if (!address || !*address)
+    if (!*address && !*path)
         return 0;
     struct cri_metrics *m = *ret = xmalloc(sizeof *m);
     *m = (struct cri_metrics){cri, methods, grpc_times_new(methods, now_ns)};
@@ -91,8 +91,12 @@ int cri_metrics_new(struct cri *cri, struct grpc_methods *methods, struct cri_me
                                         .body_max = BODY_BYTES_MAX,
                                         .connections_max = CONNECTIONS_MAX,
                                         .endpoint = "metrics"};
-    const int r = io_server_new(&conf, &m->server, e)
-                      ?: io_server_listen_address(m->server, address, &port, e);
+    int r = io_server_new(&conf, &m->server, e);
+    if (r == 0 && *path)
+        r = io_server_listen_at(m->server, &(struct io_listen){path}, NULL, e);
+    if (r < 0 || !*address)
+        return r;
+    r = io_server_listen_address(m->server, address, &port, e);
     if (r < 0)
         return err_wrap(e, r, "--metrics-address");
     log_info("cri", "listening for metrics", LOG_STR("address", address), LOG_U64("port", port));

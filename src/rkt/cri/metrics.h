@@ -1,5 +1,6 @@
 /*
- * metrics: the HTTP endpoint of --metrics-address, which serves /metrics and nothing else.
+ * metrics: the HTTP endpoint of --metrics-address and --metrics-socket, which serves /metrics and
+ * nothing else.
  */
 #ifndef RKT_CRI_METRICS_H
 #define RKT_CRI_METRICS_H
