@@ -4,7 +4,7 @@ groups:
   - name: stead
     rules:
       - alert: ServerDown
-        expr: up{job=~"etcd|skydns|vulcand|flannel|rkt-cri"} == 0
+        expr: up{job=~"etcd|skydns|vulcand|flannel|rkt-cri|locksmith|kube-apiserver|kubelet|kube-proxy"} == 0
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.job }} at {{ $labels.instance }} does not respond."}

@@ -11,6 +11,7 @@ from harness.fleet import Fleet, refusal
 from harness.kubelet import beside, container
 from harness.lan import lacks
 from harness.machines import Machines
+from harness.monitored import issue_scraper
 from harness.node import CGROUPS, remove_cgroup
 from originals import original
 
@@ -57,7 +58,7 @@ mkdir cpu unified
 mount -t cgroup2 none unified
 mount -t cgroup -o cpu none cpu
 [ ! -e cpu/release_agent ]
-exec stead rkt cri
+exec $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/rkt-cri.service)
 END
 mkdir /etc/systemd/system/rkt-cri.service.d
 printf '%s\\n' [Service] ExecStart= 'ExecStart=unshare --mount --propagation=slave sh -e /root/cri' \\
@@ -170,6 +171,17 @@ def test_a_deployment_answers_through_its_service_by_name(cluster):
     server.sh("kubectl expose deployment web --port=80")
     for client, host in ("client", "web"), ("web", "web.default.svc.skydns.local"):
         assert server.until(f"kubectl exec deploy/{client} -- busybox timeout 20 busybox wget -qO- http://{host}/") == "web"
+
+
+def test_the_agents_pass_on_the_metrics_of_kubernetes(cluster):
+    server, _, fleet = cluster
+    scraper = issue_scraper(fleet, server)
+    prefixes = {"rkt-cri": "rkt_cri_", "kube-apiserver": "apiserver_request_total", "kubelet": "kubelet_", "kube-proxy": "kubeproxy_"}
+    groups = [group for group in json.loads(server.sh("stead status --prometheus")) if group["labels"]["job"] in prefixes]
+    assert len(groups) == 6
+    for group in groups:
+        page = server.sh(f"curl -sSk --fail-with-body {scraper} https://{group['targets'][0]}{group['labels']['__metrics_path__']}")
+        assert prefixes[group["labels"]["job"]] in page
 
 
 def test_doctor_names_a_network_that_takes_the_place_of_the_fleets(cluster):

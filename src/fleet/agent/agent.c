@@ -257,6 +257,8 @@ static int run_agent(struct fleet *unused, const void *options, char **args, str
              LOG_STR("address", agent.view.self.address));
     notify_tell(NOTIFY_READY);
     add_round(&agent, true);
+    if (agent.view.self.role == ROLE_SERVER)
+        agent_start_webhook(&agent);
     uv_run(&agent.loop, UV_RUN_DEFAULT);
     return err_say(e, ERR_INTERNAL, "the event loop has ended");
 }

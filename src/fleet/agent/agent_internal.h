@@ -9,6 +9,7 @@
 
 #include "base/list.h"
 #include "fleet/agent/routes.h"
+#include "fleet/monitor/scrape.h"
 #include "io/pool.h"
 #include "io/server.h"
 #include "io/tcp_proxy.h"
@@ -36,6 +37,12 @@ struct attester {
     bool sealed, running;
 };
 
+struct webhook_checks {
+    uv_timer_t timer;
+    pid_t child; /* It is 0 between checks. */
+    uint64_t next_ms;
+};
+
 struct agent {
     uv_loop_t loop;
     struct fleet view;       /* The files as they were last read. */
@@ -48,8 +55,9 @@ struct agent {
     struct pool *queues[QUEUES]; /* Each is made at its first use. */
     struct list jobs;            /* The requests that are queued or being served. */
 
-    struct pool *scrapes; /* It is made at its first use too. */
+    struct pool *scrapes[SCRAPE_PAGES]; /* Each is made at its first use too. */
     struct agent_counts counts;
+    struct webhook_checks webhook;
 
     struct pool *rounds;
     struct attester attester;
@@ -72,6 +80,8 @@ const char *agent_unattested(const struct agent *agent);
 bool agent_is_refused(const struct agent *agent);
 /* The check of etcd's proxy, which passes only members of the fleet's own cluster. */
 void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *check);
+/* Begins a server's periodic checks for the webhook, which run only while that is set. */
+void agent_start_webhook(struct agent *agent);
 http_handler agent_handle;
 /* Returns false, and does nothing, unless the request is for one of the pages of metrics. */
 bool agent_serve_metrics(struct agent *agent, struct http_exchange *x);

@@ -1,8 +1,8 @@
 /*
- * The agent's pages for Prometheus: its own, and on a server that of vault.
+ * The agent's pages for Prometheus: its own, and those of its machine's services.
  *
  * A scraper shows a current certificate from the fleet's CA with SCRAPER_NAME, which only the
- * operator can have vault issue. Scrapes have a thread of their own.
+ * operator can have vault issue. Each page has a thread, so a service that hangs delays no other.
  */
 #include "fleet/agent/agent_internal.h"
 
@@ -11,16 +11,14 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "fleet/cert.h"
-#include "fleet/client/https.h"
 #include "fleet/identity.h"
 #include "fleet/status/report.h"
 #include "fleet/update/rollout.h"
 #include "fleet/trust/trust.h"
 
-#define SCRAPER_NAME     "stead-metrics"
-#define SCRAPES_MAX      16   /* waiting at once: both pages for a few scrapers */
-#define VAULT_TIMEOUT_MS 3000 /* Prometheus waits for 10 s. */
-#define PREFIX           "stead_fleet_"
+#define SCRAPER_NAME "stead-metrics"
+#define SCRAPES_MAX  16 /* So many may wait for one page, which is enough for a few scrapers. */
+#define PREFIX       "stead_fleet_"
 /* However often 1,000 workers are scraped, they cost etcd and vault 17 requests a second each. */
 #define READY_KEPT_NS (60 * NS_PER_S)
 
@@ -28,7 +26,8 @@ struct scrape {
     struct pool_job work;
     struct http_exchange *exchange; /* NULL once the client has gone. */
     struct agent_counts counts;
-    bool of_vault, round_failing, unattested;
+    const struct scrape_page *of;
+    bool round_failing, unattested;
     struct buf page;
     const char *last_name; /* of the page's metrics */
     struct err error;
@@ -118,7 +117,7 @@ static void put_certificates(struct scrape *s, struct fleet *f)
 
 static void put_ready(struct scrape *s, struct fleet *f)
 {
-    /* Only the one thread for scrapes uses these. */
+    /* Only the one thread for this page uses these. */
     static uint64_t kept_until_ns;
     static bool ready;
 
@@ -163,38 +162,17 @@ static void put_update(struct scrape *s, struct fleet *f)
                   *rollout.reason);
 }
 
-/* Only the listener on loopback serves them without a token, which a standby could not check. */
-static int fetch_vault(struct scrape *s, struct fleet *f, struct err *e)
-{
-    const char *body = "";
-    const struct https_request rq = {
-        .host = LOOPBACK,
-        .port = PORT_VAULT,
-        .tls = {.trusted_ca = CA_FILE,
-                .allowed_cn = identity_common_name(&f->a, identity_find("vault"), &f->self)},
-        .method = "GET",
-        .path = "/v1/sys/metrics?format=prometheus",
-        .timeout_ms = VAULT_TIMEOUT_MS,
-        .ret_body = &body};
-    struct json *unused;
-    const int status = https_send(f, &rq, &unused, e);
-
-    if (status != 200)
-        return status < 0 ? status : err_say(e, ERR_UNAVAILABLE, "vault responds with %d", status);
-    return buf_append(&s->page, body, strlen(body)) < 0 ? err_set(e, ERR_LIMIT, "vault's page") : 0;
-}
-
 static enum pool_next run(struct pool_job *work)
 {
     struct scrape *s = container_of(work, struct scrape, work);
     cleanup_fleet struct fleet f;
 
     fleet_init(&f);
-    s->result = fleet_load_member(&f, s->of_vault ? ROLE_SERVER : ROLE_WORKER, &s->error);
+    s->result = fleet_load_member(&f, ROLE_WORKER, &s->error);
     if (s->result < 0)
         return POOL_DONE;
-    if (s->of_vault) {
-        s->result = fetch_vault(s, &f, &s->error);
+    if (s->of->fetch) {
+        s->result = s->of->fetch(&f, s->of->source, &s->page, &s->error);
         return POOL_DONE;
     }
     const int64_t pods = report_count_pods(&f);
@@ -227,19 +205,20 @@ static void on_abort(struct http_exchange *x)
 
 bool agent_serve_metrics(struct agent *agent, struct http_exchange *x)
 {
-    const bool of_vault = slice_eq_str(x->req->path, "/metrics/vault");
+    const struct scrape_page *page =
+        scrape_find(&agent->view.roster.settings, &agent->view.self, x->req->path);
     struct err e = {0};
 
-    if (!slice_eq_str(x->req->method, "GET") ||
-        !(of_vault || slice_eq_str(x->req->path, "/metrics")))
+    if (!slice_eq_str(x->req->method, "GET") || !page)
         return false;
+    struct pool **queue = &agent->scrapes[page - scrape_pages];
     if (!is_scraper(agent, x->peer->cert_der)) {
         agent->counts.denied++;
         http_reply(x, 403, "text/plain",
                    SLICE_LIT("this needs a certificate of the fleet for " SCRAPER_NAME "\n"));
-    } else if (!agent->scrapes && pool_start(&agent->loop, 1, &agent->scrapes, &e) < 0) {
+    } else if (!*queue && pool_start(&agent->loop, 1, queue, &e) < 0) {
         http_reply(x, 503, "text/plain", slice_str(e.msg));
-    } else if (pool_length(agent->scrapes) >= SCRAPES_MAX) {
+    } else if (pool_length(*queue) >= SCRAPES_MAX) {
         agent->counts.busy++;
         http_reply(x, 429, "text/plain", SLICE_LIT("too many requests are waiting\n"));
     } else {
@@ -247,13 +226,13 @@ bool agent_serve_metrics(struct agent *agent, struct http_exchange *x)
         *s = (struct scrape){{run, done},
                              x,
                              agent->counts,
-                             of_vault,
+                             page,
                              agent->problem.code != 0,
                              *agent_unattested(agent) != 0,
-                             {.max = RESPONSE_MAX}};
+                             {.max = SCRAPE_PAGE_MAX}};
         x->user = s;
         x->on_abort = on_abort;
-        pool_add(agent->scrapes, &s->work);
+        pool_add(*queue, &s->work);
     }
     return true;
 }
