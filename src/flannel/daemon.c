@@ -206,9 +206,12 @@ static int listen_for_status(struct daemon *d, const struct options *o, struct e
                                         .connections_max = CONNECTIONS_MAX};
     int r = io_server_new(&conf, &d->server, e);
 
-    return r < 0 ? r
-                 : io_server_listen(d->server, o->healthz_ip ? o->healthz_ip : "",
-                                    (uint16_t)o->healthz_port, NULL, NULL, e);
+    if (r == 0 && slice_str(o->metrics_socket).n)
+        r = io_server_listen_at(d->server, &(struct io_listen){o->metrics_socket}, NULL, e);
+    if (r < 0 || !o->healthz_port)
+        return r;
+    return io_server_listen(d->server, o->healthz_ip ? o->healthz_ip : "",
+                            (uint16_t)o->healthz_port, NULL, NULL, e);
 }
 
 static int start(struct daemon *d, const struct options *o, struct err *e)
@@ -239,7 +242,7 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
             d->former_device[f] = kernel_find_device(d->host.fd, &previous[f].ip);
     if (r == 0)
         r = holder_init(&d->holder, &d->host, previous, e);
-    if (r == 0 && o->healthz_port)
+    if (r == 0 && (o->healthz_port || slice_str(o->metrics_socket).n))
         r = listen_for_status(d, o, e);
     return r < 0 ? r : prefix_cache_new(&d->daemon.loop, &o->client, &cache, &d->cache, e);
 }

@@ -39,6 +39,7 @@ static const struct opt rows[] = {
     OPT_BOOL("vxlan-checksum-offload", O, checksum_offload, .help = "Let VXLAN devices offload checksums, which is faster but corrupts packets with some drivers"),
     OPT_STR("healthz-ip", O, healthz_ip, .def = "0.0.0.0", .arg = "IP", .help = "Address for /healthz, /readyz and /metrics"),
     OPT_U64("healthz-port", O, healthz_port, .def = "0", .min = 0, .max = UINT16_MAX, .help = "Port for them; 0 turns them off"),
+    OPT_STR("metrics-socket", O, metrics_socket, .def = "", .arg = "PATH", .help = "Unix socket on which they are served, with or without a port"),
     OPT_U64("v", O, verbosity, .def = "0", .help = "With 1 or more, log each change of the kernel's tables"),
     OPT_BOOL("version", O, version, .help = "Print the version"),
     OPT_BOOL("kube-subnet-mgr", O, kube, .hidden = true, .help = "Refused, because leases are kept only in etcd"),

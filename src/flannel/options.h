@@ -17,7 +17,7 @@ struct options {
     char *subnet_file;
     uint64_t renew_margin_min, ttl_ns, resync_s;
     bool ip_masq, no_random_ports, forward_rules, blackhole, checksum_offload;
-    char *healthz_ip;
+    char *healthz_ip, *metrics_socket;
     uint64_t healthz_port, verbosity;
     bool kube, version;
 

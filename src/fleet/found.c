@@ -7,6 +7,7 @@
 #include "fleet/ca.h"
 #include "fleet/client/etcd.h"
 #include "fleet/identity.h"
+#include "fleet/monitor/audit_log.h"
 #include "fleet/registry.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/client/vault.h"
@@ -135,7 +136,7 @@ static int take_keys(struct fleet *f, unsigned threshold, struct json **ret, str
 static int set_up_vault(struct fleet *f, void *shares, struct err *e)
 {
     const char *cert = NULL;
-    int r = vault_unseal(f, shares, e) ?: access_set_up_vault(f, e);
+    int r = vault_unseal(f, shares, e) ?: audit_log_enable(f, e) ?: access_set_up_vault(f, e);
 
     if (r == 0 && !*f->roster.settings.issuer)
         r = ca_import(f, e) ?: fleet_save_roster(f, e);

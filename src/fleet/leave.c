@@ -6,6 +6,7 @@
 #include "fleet/service.h"
 #include "fleet/vulcand.h"
 #include "fleet/status/apps.h"
+#include "fleet/monitor/webhook.h"
 
 #define CHECK_WAIT_S 20 /* An election passes within this time, and a new vault gets its vote. */
 
@@ -50,7 +51,7 @@ static int take_down(struct fleet *f, const void *service, struct err *e)
 int leave_forget(struct fleet *f, const void *ctx, struct err *e)
 {
     static const char *const files[] = {CA_KEY_FILE, BACKUP_RECORD_FILE, APPS_FILE, SEAL_KEY_FILE};
-    int r = 0;
+    int r = webhook_forget(e);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
         r = fleet_remove_file(files[i], e);

@@ -44,6 +44,7 @@ static const struct command *const commands[] = {
     &command_update_stop,
     &command_update,
     &command_upgrade,
+    &command_webhook,
     NULL,
 };
 /* clang-format on */

@@ -2,6 +2,7 @@
  * The HTTP endpoint with the metrics and /health.
  */
 #include <ctype.h>
+#include <sys/stat.h>
 
 #include "base/log.h"
 #include "skydns/server.h"
@@ -64,12 +65,13 @@ int server_start_monitor(struct server *s, struct err *e)
                                         .body_max = BODY_BYTES_MAX,
                                         .connections_max = CONNECTIONS_MAX,
                                         .endpoint = "metrics"};
+    const char *path = s->flags->metrics_socket;
     struct addresses list;
     char host[IP_TEXT];
 
     if (addresses_parse(slice_str(text), METRICS_PORT, &list, e) < 0)
         return err_wrap(e, ERR_USAGE, "%s", *flag ? "metrics-addr" : "PROMETHEUS_PORT");
-    if (list.n == 0)
+    if (list.n == 0 && !*path)
         return 0;
     s->metrics_prefix = xasprintf("%s_%s_", variable("PROMETHEUS_NAMESPACE", "skydns"),
                                   variable("PROMETHEUS_SUBSYSTEM", "skydns"));
@@ -85,7 +87,11 @@ int server_start_monitor(struct server *s, struct err *e)
         r = io_server_listen(s->http, address_is_wildcard(a) ? "" : ip_text(&ip, host),
                              address_port(a), NULL, NULL, e);
     }
-    if (r == 0)
+    if (r == 0 && *path)
+        r = io_server_listen_at(s->http, &(struct io_listen){path}, NULL, e);
+    if (r == 0 && *path && chmod(path, 0666) < 0)
+        r = err_set(e, -errno, "change the mode of %s", path);
+    if (r == 0 && list.n)
         log_printf(LOG_INFO, "metrics enabled on %s%s", text,
                    variable("PROMETHEUS_PATH", "/metrics"));
     return r;

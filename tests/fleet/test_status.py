@@ -249,12 +249,13 @@ def test_only_a_scraper_gets_metrics_and_it_gets_nothing_else(fleet):
     made, a, *_ = fleet
     scraper, agent = issue_scraper(made, a), f"https://{a.address}:2390"
     groups = json.loads(a.sh("stead status --prometheus"))
-    assert len(groups) == 10
+    assert len(groups) == 3 * 7 + 4
     for group in groups:
         labels = group["labels"]
         page = a.sh(f"curl -sSf {scraper} {'-k' * (labels['role'] == 'worker')} https://{group['targets'][0]}{labels['__metrics_path__']}")
         assert {"fleet": 'timestamp_seconds{identity="client"}', "etcd": "etcd_server_has_leader 1",
-                "vault": "vault_core_unsealed 1"}[labels["job"]] in page
+                "vault": "vault_core_unsealed 1", "flannel": "flannel_ready 1", "skydns": "skydns_etcd_current 1",
+                "vulcand": "vulcand_store_current 1", "locksmith": 'locksmith_state{state="running"} 1'}[labels["job"]] in page
 
     def denied():
         return int(re.search(r'reason="denied"} (\d+)', a.sh(f"curl -sSf {scraper} {agent}/metrics"))[1])

@@ -8,6 +8,7 @@
 #include "fleet/membership.h"
 #include "fleet/status/pods.h"
 #include "fleet/trust/prover.h"
+#include "fleet/monitor/webhook.h"
 #include "fleet/registry.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/status/report.h"
@@ -43,6 +44,13 @@ static int report(struct fleet *f, const struct request *rq, struct json **ret, 
     json_set_cstr(*ret, "agent_problem", json_cstr(rq->a, rq->problem));
     json_set_cstr(*ret, "attestation_problem", json_cstr(rq->a, rq->unattested));
     json_set_cstr(*ret, "attestation_refused", json_bool(rq->a, rq->refused));
+    json_set_cstr(*ret, "webhook_problem", json_cstr(rq->a, webhook_problem(f)));
+    return 0;
+}
+
+static int webhook(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    *ret = webhook_record(rq->a);
     return 0;
 }
 
@@ -289,6 +297,7 @@ static const struct route routes[] = {
     {"/v1/join", join, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/leave", leave, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
+    {"/v1/webhook", webhook, CALLER_SERVER, QUEUE_NONE, .servers_only = true},
     {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
     {"/v1/probe-pod", probe_pod, CALLER_MACHINE, QUEUE_PODS},
     {"/v1/usage", usage, CALLER_SERVER, QUEUE_PODS},

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "fleet/client/api.h"
+#include "fleet/backup/offsite.h"
 #include "fleet/ca.h"
 #include "fleet/cmd/command.h"
 #include "fleet/client/host.h"
@@ -170,9 +171,10 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     struct restoring from = {args[0], .shares = json_arr(&f->a)};
     const struct manifest *m = &from.manifest;
     const struct goal goal = {{STAGE_RESTORING}, o->dry_run, .restoring = &from};
-    int r = converge_load(f, &goal, e)
-                ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
+    cleanup_close int fetched = -1;
+    int r = converge_load(f, &goal, e) ?: offsite_fetch(&f->a, &from.path, &fetched, e);
 
+    r = r ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
     if (r < 0)
         return r;
     if (fleet_now_s() < m->time_s - CERT_BACKDATE_S)
@@ -193,6 +195,7 @@ const struct command command_restore = {
     "its data, users and certificate authority. The old servers have to be gone. It asks for the "
     "unseal keys, or reads them from standard input, and prints the lines to type on the next "
     "machines.\n\n"
+    "FILE may be s3://BUCKET/KEY, with the variables that 'stead backup --help' names.\n\n"
     "No data on this machine is changed or deleted. If the command is interrupted, type it again, "
     "or undo it with 'stead leave'.\n",
     COMMAND_OPTIONS(table, struct options),

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "fleet/cmd/command.h"
+#include "fleet/monitor/scrape.h"
 #include "fleet/status/status_look.h"
 #include "fleet/cmd/web.h"
 
@@ -52,36 +53,11 @@ static int look(const struct options *o)
 
 static int print_targets(struct fleet *f, struct err *e)
 {
-    static const struct {
-        const char *job, *path;
-        unsigned port;
-        bool servers_only;
-    } pages[] = {{"fleet", "/metrics", PORT_AGENT},
-                 {"etcd", "/metrics", PORT_ETCD, true},
-                 {"vault", "/metrics/vault", PORT_AGENT, true}};
-    struct arena *a = &f->a;
-    const char *separator = "[";
     const int r = fleet_load_member(f, ROLE_SERVER, e);
 
-    if (r < 0)
-        return r;
-    roster_each (m, &f->roster) {
-        for (size_t i = 0; i < ARRAY_LEN(pages); i++) {
-            if (pages[i].servers_only && m->role != ROLE_SERVER)
-                continue;
-            struct json *group = json_obj(a), *targets = json_arr(a);
-            json_add(targets, json_cstr(a, text_host_port(a, m->address, pages[i].port)));
-            json_set_cstr(group, "targets", targets);
-            json_set_cstr(group, "labels",
-                          text_object(a, "job", pages[i].job, "machine", m->name, "role",
-                                      role_names[m->role], "__metrics_path__", pages[i].path,
-                                      NULL));
-            printf("%s\n%s", separator, text_copy(a, json_text(a, group)));
-            separator = ",";
-        }
-    }
-    puts("\n]");
-    return 0;
+    if (r == 0)
+        printf("%s", scrape_targets(&f->a, &f->roster));
+    return r;
 }
 
 static int serve(struct fleet *f, const char *port, struct err *e)

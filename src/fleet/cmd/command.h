@@ -68,5 +68,6 @@ extern const struct command command_update_start;
 extern const struct command command_update_status;
 extern const struct command command_update_stop;
 extern const struct command command_upgrade;
+extern const struct command command_webhook;
 
 #endif

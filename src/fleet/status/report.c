@@ -12,6 +12,7 @@
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
 #include "fleet/status/apps.h"
+#include "fleet/monitor/audit_log.h"
 #include "fleet/status/pods.h"
 #include "fleet/status/probe.h"
 #include "fleet/service.h"
@@ -163,7 +164,7 @@ static bool audit_fails(struct fleet *f, bool active, struct json *health)
 }
 
 /* Returns why an unsealed vault does not serve, or would not after a failover, or NULL. */
-static const char *vault_failure(struct fleet *f, bool active)
+static const char *vault_failure(struct fleet *f, struct facts *facts, bool active)
 {
     struct json *health = NULL;
     struct err e = {0};
@@ -175,6 +176,7 @@ static const char *vault_failure(struct fleet *f, bool active)
     if (audit_fails(f, active, health))
         return active ? "vault refuses all requests, because it cannot write its audit log"
                       : "vault could not take over, because it cannot write its audit log";
+    facts->warning = audit_log_warning(f, health);
     return NULL;
 }
 
@@ -197,7 +199,7 @@ static void observe_vault(struct fleet *f, struct facts *facts)
         /* It is empty with disable_clustering, where a standby redirects its clients. */
         const char *url = text_member(&f->a, leader, "leader_cluster_address");
         vault->mode = active ? VAULT_ACTIVE : VAULT_STANDBY;
-        vault->failure = vault_failure(f, active);
+        vault->failure = vault_failure(f, facts, active);
         /* It is not among the problems, because the cause may be on the other server. */
         if (!active && !vault->failure && *url && report_reach_active_vault(url, &e) < 0)
             facts->warning = text_fmt(&f->a, "%s", e.msg);

@@ -43,7 +43,9 @@ static void judge_etcd(struct judge *j)
             continue;
         j->servers_responding += r->json != NULL;
         j->servers_refusing += r->code == ERR_USER_NOT_FOUND;
-        j->quorum |= status_knows_leader(r);
+        /* A learner holds no election, so it names its leader even after that has died. */
+        j->quorum |= status_knows_leader(r) && !(json_get_bool(own, "learner", false) &&
+                                                 json_get_str(r->json, "agent_problem").n);
         voters += r->machine->voter;
         up += r->machine->voter && own;
         if (status_knows_leader(r) &&

@@ -171,6 +171,11 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     const char *warning = status_clean(j->a, json_get_str(r->json, "warning"));
     if (*warning && !own->n && j->quorum)
         add_problem(j, row, r->machine, warning, status_advice(warning) ?: ASK_DOCTOR);
+    /* As a problem, it would itself be a change to send. */
+    const char *webhook = status_clean(j->a, json_get_str(r->json, "webhook_problem"));
+    if (*webhook)
+        judge_add(j, j->notes, r->machine, text_fmt(j->a, "the webhook fails: %s", webhook),
+                  "It is tried again. Check the receiver and the setting.");
     judge_work(j, row, r);
     judge_clock(j, row, r);
     set_text(j, row, "version", status_clean_to(j->a, json_get_str(r->json, "version"), WORD_MAX));

@@ -83,6 +83,8 @@ const struct opt flag_rows[] = {
     STR("dot-key", dot_key, .def = "", .arg = "FILE", .help = "key of that certificate"),
     STR("metrics-addr", metrics_addr, .def = "", .arg = "IP:PORT",
         .help = "address to serve metrics and /health on, instead of PROMETHEUS_PORT"),
+    STR("metrics-socket", metrics_socket, .def = "", .arg = "PATH",
+        .help = "Unix socket to serve them on, for all users of this machine"),
     BOOL("verbose", verbose, .help = "log every query"),
     BOOL("version", version, .help = "print the version and exit"),
     OPT_END,
