@@ -23,6 +23,8 @@ struct conf {
     char *sentinel, *sentinel_command;
     uint64_t sentinel_ns;
     char *check_command, *before_command, *after_command, *reboot_command;
+    char *permit_command;
+    bool stay_when_off;
     uint64_t login_delay_ns, retry_ns;
     char *state_file, *utmp;
     char *fleet_url;

@@ -221,6 +221,11 @@ static int check(struct daemon *d, struct err *e)
     return reboot_run(&d->reboot, d->conf->check_command, e);
 }
 
+static int permit(struct daemon *d, struct err *e)
+{
+    return reboot_run(&d->reboot, d->conf->permit_command, e);
+}
+
 static int take_ticket(struct daemon *d, struct err *e)
 {
     /* A request that fails may have been carried out all the same. */
@@ -263,11 +268,14 @@ static const struct step {
     int (*run)(struct daemon *d, struct err *e);
     const char *failure;
 } steps[] = {
+    {permit, "A reboot is not permitted now"},
     {check, "The machine is not ready for a reboot"},
     {take_ticket, "Failed to acquire lock"},
     {check_window, CALLED_OFF},
+    {permit, CALLED_OFF},
     {drain, "The command before a reboot has failed"},
     {check_window, CALLED_OFF},
+    {permit, CALLED_OFF},
     {tell_users, CALLED_OFF},
 };
 
@@ -455,6 +463,10 @@ int daemon_run(const struct conf *c)
         if (coordinator_open(&d.coordinator, c->state_file, strategies[OFF], &e) == 0)
             set_state(&d, "disabled");
         coordinator_close(&d.coordinator);
+        if (c->stay_when_off) {
+            log_info(NAME, "Reboot strategy is \"off\" - locksmithd is idle.");
+            pause();
+        }
         log_info(NAME, "Reboot strategy is \"off\" - locksmithd is exiting.");
         return 0;
     }

@@ -232,6 +232,14 @@ def test_checks_come_before_the_lock(daemon, ctl, by_files, tmp_path):
 
 
 @needs_machine_id
+def test_a_permit_that_is_withdrawn_frees_the_lock(daemon, ctl, by_files, tmp_path):
+    (tmp_path / "needed").touch()
+    d = daemon(*by_files, "-permit-command", f"mkdir {tmp_path}/only-once", "-before-command", f"echo drained >>{tmp_path}/reboots")
+    until(lambda: "called off" in d.log and "not permitted" in d.log and ctl.holders() == [""])
+    assert not (tmp_path / "reboots").exists()
+
+
+@needs_machine_id
 def test_a_window_is_waited_for(daemon, by_files, tmp_path):
     (tmp_path / "needed").touch()
     later = time.strftime("%H:%M", time.localtime(time.time() + 7200))
