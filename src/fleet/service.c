@@ -5,6 +5,7 @@
 #include "fleet/cert.h"
 #include "fleet/client/host.h"
 #include "fleet/client/unit.h"
+#include "fleet/config/files.h"
 
 const struct service *service_find(const char *name)
 {
@@ -14,11 +15,16 @@ const struct service *service_find(const char *name)
     return NULL;
 }
 
+bool service_runs_on(const struct settings *settings, enum role role, const struct service *s)
+{
+    return (!s->servers_only || role == ROLE_SERVER) &&
+           (!s->optional ||
+            settings_have_service(settings, s->kubernetes ? "kubernetes" : s->name));
+}
+
 bool service_applies(const struct fleet *f, const struct service *s)
 {
-    return (!s->servers_only || f->self.role == ROLE_SERVER) &&
-           (!s->optional ||
-            settings_have_service(&f->roster.settings, s->kubernetes ? "kubernetes" : s->name));
+    return service_runs_on(&f->roster.settings, f->self.role, s);
 }
 
 /* A settings file as it is, without the fleet's settings, and with them. */
@@ -47,6 +53,20 @@ static int read_versions(struct fleet *f, const struct service *s, struct versio
     return r < 0 ? err_wrap(e, r, "%s", s->path) : 0;
 }
 
+/* The same, and merged and block include the settings of `stead config`. */
+static int read_with_config(struct fleet *f, const struct service *s, struct versions *ret,
+                            struct err *e)
+{
+    cleanup_buf struct buf merged = {.max = RESPONSE_MAX};
+    const char *lines = "";
+    int r = read_versions(f, s, ret, e) ?: config_wanted_lines(f, s, &lines, e);
+
+    r = r ?: merge_set_config(s->format, slice_str(ret->merged), slice_str(lines), &merged, e);
+    ret->merged = text_copy(&f->a, buf_slice(&merged));
+    ret->block = text_fmt(&f->a, "%s%s", ret->block, lines);
+    return r;
+}
+
 /* The operator may have removed the marks of the block, and kept its settings. */
 static bool has_fleet_settings(const struct versions *v)
 {
@@ -60,8 +80,8 @@ int service_lost_settings(struct fleet *f, const struct service *s, struct err *
     return read_versions(f, s, &v, e) ?: s->path && !has_fleet_settings(&v);
 }
 
-/* The file keeps its mode, its owner and its place behind a symbolic link. */
-static int write_settings(struct fleet *f, const struct service *s, const char *text, struct err *e)
+int service_write_settings(struct fleet *f, const struct service *s, const char *text,
+                           struct err *e)
 {
     cleanup_free char *target = realpath(s->path, NULL);
     struct stat st = {.st_mode = 0644};
@@ -101,19 +121,19 @@ int service_check_all(struct fleet *f, struct err *e)
 
     for (const struct service *s = services; r == 0 && s->name; s++)
         if (service_applies(f, s))
-            r = (s->unit ? check_unit(f, s, e) : 0) ?: read_versions(f, s, &v, e);
+            r = (s->unit ? check_unit(f, s, e) : 0) ?: read_with_config(f, s, &v, e);
     return r;
 }
 
 int service_set_up(struct fleet *f, const struct service *s, struct err *e)
 {
     struct versions v;
-    int r = read_versions(f, s, &v, e);
+    int r = read_with_config(f, s, &v, e);
 
     /* In this order, no interruption leaves the old process running beside the new file. */
     if (r == 0 && strcmp(v.current, v.merged) != 0) {
         r = s->unit ? unit_do(f, UNIT_STOP, s->unit, UNIT_WAIT_S, e) : 0;
-        r = r ?: write_settings(f, s, v.merged, e);
+        r = r ?: service_write_settings(f, s, v.merged, e);
     }
     if (r == 0 && s->write_files)
         r = s->write_files(f, e);
@@ -144,7 +164,7 @@ static void show_changes(struct plan *p, const struct versions *v)
 void service_plan(struct plan *p, const struct service *s)
 {
     struct versions v;
-    const bool readable = read_versions(p->fleet, s, &v, NULL) == 0;
+    const bool readable = read_with_config(p->fleet, s, &v, NULL) == 0;
 
     if (s->path && s->unit)
         plan_add(p, set_up_step, s, "edit %s, and start %s%s", s->path, s->unit,
@@ -174,6 +194,6 @@ int service_take_down(struct fleet *f, const struct service *s, struct err *e)
         r = s->remove_files(f, e);
     if (r < 0 || strcmp(v.current, v.original) == 0)
         return r;
-    return *v.original || s->unit ? write_settings(f, s, v.original, e)
+    return *v.original || s->unit ? service_write_settings(f, s, v.original, e)
                                   : fleet_remove_file(s->path, e);
 }

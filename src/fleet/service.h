@@ -3,7 +3,7 @@
  *
  * The files are written once, when the machine enters the fleet. They name no other machine:
  * clients connect to the agent's proxies on loopback. So a change of servers restarts nothing, and
- * the files are the operator's to edit.
+ * the files are the operator's to edit. Only the block of `stead config` changes later.
  */
 #ifndef FLEET_SERVICE_H
 #define FLEET_SERVICE_H
@@ -38,7 +38,8 @@ extern const struct service services[];
 
 /* Returns NULL if there is none of that name. */
 const struct service *service_find(const char *name);
-/* Whether the service runs on this machine. */
+/* Whether the service runs on the machines of that role, and on this machine. */
+bool service_runs_on(const struct settings *settings, enum role role, const struct service *s);
 bool service_applies(const struct fleet *f, const struct service *s);
 
 /* Returns an object with those limits in this server's etcd.yaml that all members should share. */
@@ -50,6 +51,10 @@ struct json *service_etcd_limits(struct fleet *f);
 int service_check_all(struct fleet *f, struct err *e);
 /* Returns 1 if the service has a settings file without the fleet's settings, 0, or a failure. */
 int service_lost_settings(struct fleet *f, const struct service *s, struct err *e);
+/* Replaces the settings file, which keeps its mode, its owner and its place behind a symbolic link.
+ * Returns 0 or a negated errno. */
+int service_write_settings(struct fleet *f, const struct service *s, const char *text,
+                           struct err *e);
 /* Writes the settings, and enables and starts the unit. A unit that runs with other settings is
  * stopped first. It returns when the service is ready. */
 int service_set_up(struct fleet *f, const struct service *s, struct err *e);

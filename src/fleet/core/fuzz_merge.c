@@ -6,13 +6,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct slice text = slice_of(data, size);
 
-    if (size < 4 || data[size - 1] != '\n' || memmem(data, size, "fleet", 5))
+    if (size < 4 || data[size - 1] != '\n' || memmem(data, size, "fleet", 5) ||
+        memmem(data, size, "config", 6))
         return 0;
     for (enum merge_format format = MERGE_ENV; format <= MERGE_HCL; format++) {
         cleanup_buf struct buf merged = {.max = SIZE_MAX}, undone = {.max = SIZE_MAX};
         if (merge_apply(format, text, SLICE_LIT("a = 1\n"), NULL, &merged, NULL) < 0)
             continue;
-        assert(merge_undo(buf_slice(&merged), &undone, NULL) == 0);
+        cleanup_buf struct buf both = {.max = SIZE_MAX};
+        if (merge_set_config(format, buf_slice(&merged), SLICE_LIT("b = 1\n"), &both, NULL) < 0)
+            assert(buf_append_slice(&both, buf_slice(&merged)) == 0);
+        assert(merge_undo(buf_slice(&both), &undone, NULL) == 0);
         assert(slice_eq(buf_slice(&undone), text));
     }
     return 0;

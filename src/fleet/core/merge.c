@@ -1,8 +1,18 @@
 #include "fleet/core/merge.h"
 
-#define BEGIN "# The fleet's settings begin here. You may edit them; 'stead leave' removes them."
-#define END   "# The fleet's settings end here."
-#define BOM   "\xef\xbb\xbf"
+#define BOM "\xef\xbb\xbf"
+
+/* A layer is a block between two comments, and the prefix of the lines that it replaces. */
+struct layer {
+    const char *begin, *end, *prefix;
+};
+
+static const struct layer fleet_layer = {
+    "# The fleet's settings begin here. You may edit them; 'stead leave' removes them.",
+    "# The fleet's settings end here.", MERGE_PREFIX};
+static const struct layer config_layer = {
+    "# The settings of 'stead config' begin here. That command overwrites them.",
+    "# The settings of 'stead config' end here.", "#before-config# "};
 
 /* Reads a text line by line, and knows to which top-level setting each line belongs. */
 struct scanner {
@@ -134,7 +144,7 @@ struct slice merge_get(enum merge_format format, struct slice text, struct slice
     return trimmed(value);
 }
 
-int merge_undo(struct slice text, struct buf *out, struct err *e)
+static int undo(const struct layer *layer, struct slice text, struct buf *out, struct err *e)
 {
     struct slice rest = without_bom(text), line;
     bool in_block = false;
@@ -142,17 +152,24 @@ int merge_undo(struct slice text, struct buf *out, struct err *e)
 
     while (r == 0 && next_line(&rest, &line)) {
         if (in_block)
-            in_block = !slice_eq_str(trimmed(line), END);
-        else if (slice_eq_str(trimmed(line), BEGIN))
+            in_block = !slice_eq_str(trimmed(line), layer->end);
+        else if (slice_eq_str(trimmed(line), layer->begin))
             in_block = true;
-        else if (slice_starts(line, SLICE_LIT(MERGE_PREFIX)))
-            r = buf_append_slice(out, slice_skip(line, strlen(MERGE_PREFIX)));
+        else if (slice_starts(line, slice_str(layer->prefix)))
+            r = buf_append_slice(out, slice_skip(line, strlen(layer->prefix)));
         else
             r = buf_append_slice(out, line);
     }
     if (r < 0)
         return err_say(e, r, "the file is too large");
-    return in_block ? err_say(e, ERR_CONFIG, "the line \"%s\" is missing", END) : 0;
+    return in_block ? err_say(e, ERR_CONFIG, "the line \"%s\" is missing", layer->end) : 0;
+}
+
+int merge_undo(struct slice text, struct buf *out, struct err *e)
+{
+    cleanup_buf struct buf below = {.max = out->max};
+
+    return undo(&config_layer, text, &below, e) ?: undo(&fleet_layer, buf_slice(&below), out, e);
 }
 
 static bool is_replaced(const struct scanner *s, struct slice block, const char *const *also)
@@ -191,26 +208,55 @@ static const char *find_obstacle(enum merge_format format, struct slice text)
                : NULL;
 }
 
-int merge_apply(enum merge_format format, struct slice old, struct slice block,
-                const char *const *also_replaced, struct buf *out, struct err *e)
+static int add(const struct layer *layer, enum merge_format format, struct slice original,
+               struct slice block, const char *const *also_replaced, struct buf *out, struct err *e)
 {
-    cleanup_buf struct buf original = {.max = out->max};
-    int r = merge_undo(old, &original, e);
-
-    if (r < 0)
-        return r;
-    const struct slice text = without_bom(buf_slice(&original));
+    const struct slice text = without_bom(original);
     const char *obstacle = find_obstacle(format, text);
+
     if (obstacle)
         return err_say(e, ERR_CONFIG, "%s", obstacle);
-    r = buf_append(out, original.p, original.n - text.n);
+    int r = buf_append(out, original.p, original.n - text.n);
     for (struct scanner s = {format, text}; r == 0 && scan(&s);) {
         if (is_replaced(&s, block, also_replaced))
-            r = buf_append_str(out, MERGE_PREFIX);
+            r = buf_append_str(out, layer->prefix);
         r = r ?: buf_append_slice(out, s.line);
     }
     if (r == 0 && text.n && text.p[text.n - 1] != '\n')
         r = buf_append_byte(out, '\n');
-    r = r ?: buf_printf(out, BEGIN "\n%.*s" END "\n", (int)block.n, (const char *)block.p);
+    r = r ?: buf_printf(out, "%s\n%.*s%s\n", layer->begin, SLICE_ARG(block), layer->end);
     return r < 0 ? err_say(e, r, "the file is too large") : 0;
+}
+
+int merge_apply(enum merge_format format, struct slice old, struct slice block,
+                const char *const *also_replaced, struct buf *out, struct err *e)
+{
+    cleanup_buf struct buf original = {.max = out->max};
+    const int r = merge_undo(old, &original, e);
+
+    return r ?: add(&fleet_layer, format, buf_slice(&original), block, also_replaced, out, e);
+}
+
+int merge_set_config(enum merge_format format, struct slice old, struct slice block,
+                     struct buf *out, struct err *e)
+{
+    cleanup_buf struct buf below = {.max = out->max};
+
+    if (!block.n)
+        return undo(&config_layer, old, out, e);
+    const int r = undo(&config_layer, old, &below, e);
+    return r ?: add(&config_layer, format, buf_slice(&below), block, NULL, out, e);
+}
+
+struct slice merge_get_config(struct slice text)
+{
+    const uint8_t *start = NULL;
+
+    for (struct slice rest = without_bom(text), line; next_line(&rest, &line);) {
+        if (start && slice_eq_str(trimmed(line), config_layer.end))
+            return slice_of(start, (size_t)(line.p - start));
+        if (!start && slice_eq_str(trimmed(line), config_layer.begin))
+            start = rest.p;
+    }
+    return SLICE_EMPTY;
 }

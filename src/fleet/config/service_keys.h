@@ -1,0 +1,50 @@
+/*
+ * service_keys: the services' settings that `stead config` can change, and their lines in the
+ * settings files. The module is pure.
+ *
+ * The keys are an allow-list, because every worker can read the values and every machine obeys
+ * them. It has no password, command or data directory, and nothing that the fleet depends on.
+ */
+#ifndef FLEET_CONFIG_SERVICE_KEYS_H
+#define FLEET_CONFIG_SERVICE_KEYS_H
+
+#include "fleet/core/merge.h"
+#include "fleet/core/roster.h"
+
+#define SERVICE_KEYS_MAX 200 /* It bounds the table, for arrays of its names. */
+
+enum value_type { VALUE_WORD, VALUE_CHOICE, VALUE_DURATION, VALUE_NUMBER, VALUE_BOOL, VALUE_MAP };
+
+struct service_key {
+    const char *name; /* SERVICE.KEY */
+    enum value_type type;
+    const char *choices; /* Those of a VALUE_CHOICE, as in "a|b". */
+    int64_t min;         /* That of a VALUE_NUMBER. */
+};
+/* It ends with a name of NULL. */
+extern const struct service_key service_keys[];
+
+struct config_service {
+    const char *name; /* It is the prefix of its keys, and its name in service.h. */
+    const char *file; /* The name of the row in service.h that has its settings file. */
+    enum merge_format format;
+};
+/* It ends with a name of NULL. */
+extern const struct config_service config_services[];
+
+/* Both return NULL if there is none. The second takes a service's name or one of its keys. */
+const struct service_key *service_key_find(const char *name);
+const struct config_service *config_service_find(const char *name);
+/* Describes the values that the key takes. */
+const char *service_key_help(const struct service_key *k);
+/* Returns 0 or ERR_USAGE. A value that passes needs no escapes in any settings file. */
+int service_key_check(const struct service_key *k, const char *value, struct err *e);
+
+/* Gives the lines for the service's file on a machine of that role, sorted by key, or "". Returns
+ * 0, or ERR_CONFIG if the settings have a key or value for it that this release does not accept. */
+int config_render(struct arena *a, const struct settings *s, enum role role,
+                  const struct config_service *service, const char **ret, struct err *e);
+/* Returns what a report has for such lines: their SHA-256, or "" if there are none. */
+const char *config_digest(struct arena *a, const char *lines);
+
+#endif

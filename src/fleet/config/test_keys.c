@@ -1,0 +1,79 @@
+#include "fleet/config/keys.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "fleet/config/service_keys.h"
+
+static void bad_keys_and_values_are_refused(void **state)
+{
+    static const char *const cases[][2] = {
+        {"etcd.data-dir", "/x"},
+        {"vulcand.sealKey", "00"},
+        {"etcd", "1"},
+        {"names", ""},
+        {"names", "a\nb"},
+        {"etcd.access-log", "x\nname: y"},
+        {"vault.reported_version", "1\""},
+        {"vulcand.accessLog", "x -port=1"},
+        {"vulcand.vaultAddr", "https://u:p@x"},
+        {"etcd.log-level", "info|warn"},
+        {"vault.ui", "tru"},
+        {"etcd.max-txn-ops", "127"},
+        {"etcd.max-txn-ops", "0200"},
+        {"vulcand.drainTimeout", "5"},
+        {"kubelet.kubeReserved", "a"},
+        {"kubelet.kubeReserved", "a=1,"},
+        {"kubelet.kubeReserved", "a=1=2"},
+    };
+    __attribute__((cleanup(arena_deinit))) struct arena a;
+
+    arena_init(&a, ARENA_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        if (config_check(&a, &(struct config_change){CONFIG_ALL, cases[i][0], cases[i][1]}, NULL) !=
+            ERR_USAGE)
+            fail_msg("case %zu", i);
+}
+
+static void a_server_gets_these_lines_after_each_change(void **state)
+{
+    static const struct {
+        struct config_change change;
+        const char *lines;
+    } cases[] = {
+        {{"server", "vault.ui", "true"}, "ui = true\n"},
+        {{"all", "vault.ui", "false"}, "ui = true\n"},
+        {{"all", "vault.log_level", "warn"}, "log_level = \"warn\"\nui = true\n"},
+        {{"server", "vault.ui"}, "log_level = \"warn\"\nui = false\n"},
+        {{"worker", "kubelet.maxPods", "9"}, ""},
+        {{"all", "kubelet.kubeReserved", "a=1,b=2%"},
+         "kubeReserved: {\"a\": \"1\", \"b\": \"2%\"}\n"},
+        {{"all", "skydns.SKYDNS_NDOTS", "1"}, "SKYDNS_NDOTS=1\n"},
+        {{"all", "skydns.rcache", "5"}, "SKYDNS_NDOTS=1\nCONFIG_ARGUMENTS=\"-rcache=5\"\n"},
+        {{"all", "etcd.data-dir", "/x"}, NULL},
+    };
+    __attribute__((cleanup(arena_deinit))) struct arena a;
+    struct settings s = {0};
+    const char *lines;
+
+    arena_init(&a, ARENA_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct config_change *c = &cases[i].change;
+        assert_int_equal(config_change_settings(&a, c, &s, NULL), 0);
+        assert_int_equal(
+            config_render(&a, &s, ROLE_SERVER, config_service_find(c->key), &lines, NULL),
+            cases[i].lines ? 0 : ERR_CONFIG);
+        assert_string_equal(lines, cases[i].lines ?: "");
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(bad_keys_and_values_are_refused),
+        cmocka_unit_test(a_server_gets_these_lines_after_each_change),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
