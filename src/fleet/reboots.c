@@ -1,6 +1,7 @@
 #include "fleet/reboots.h"
 
 #include "fleet/core/merge.h"
+#include "fleet/core/window.h"
 
 #define LINE "\n      "
 
@@ -27,14 +28,19 @@ const char *reboots_settings(const char *original)
 
 const char *reboots_notice(struct fleet *f, const char *original)
 {
-    if (is_set_to(original, "REBOOT_STRATEGY", "off"))
+    const struct settings *s = &f->roster.settings;
+    const char *strategy = settings_config(&f->a, s, f->self.role, "locksmith.REBOOT_STRATEGY");
+    const bool has_window = *settings_config(&f->a, s, f->self.role, WINDOW_KEY);
+
+    if (*strategy ? strcmp(strategy, "off") == 0 : is_set_to(original, "REBOOT_STRATEGY", "off"))
         return "";
     if (!has_usual_sentinel(original))
         return LINE "It reboots this machine when your sentinel in that file says so, even now.";
     /* clang-format off */
     return text_fmt(&f->a,
         LINE "It will reboot this machine in its turn when " REBOOT_SENTINEL " appears,"
-        LINE "at any hour unless that file of settings has a reboot window.%s%s",
+        LINE "%s%s%s", has_window ? "within the fleet's maintenance window." :
+             "at any hour unless that file or 'stead config' sets a window.",
         f->self.role == ROLE_WORKER ? "" :
         LINE "Servers wait with their reboots until the fleet can do without them.",
         !*reboots_settings(original) ? "" :

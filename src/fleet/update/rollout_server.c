@@ -1,6 +1,7 @@
 #include "fleet/update/rollout_server.h"
 
 #include "base/log.h"
+#include "fleet/core/window.h"
 #include "fleet/update/admission.h"
 #include "fleet/registry.h"
 #include "fleet/trust/trust.h"
@@ -41,6 +42,8 @@ static int give_turns(struct fleet *f, struct rollout *r, struct err *e)
 
     for (const struct machine *m; (m = rollout_advance(&f->a, r, &f->roster));) {
         struct err why = {0};
+        if (window_check_open(&f->a, &f->roster.settings, m->role, fleet_now_s(), &why) < 0)
+            break;
         const int result = rollout_check_admitted(f, r, m, &policy, &why);
         if (result == ERR_PERMISSION_DENIED && policy) {
             r->state = ROLLOUT_STOPPED;

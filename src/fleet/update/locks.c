@@ -1,0 +1,103 @@
+#include "fleet/update/locks.h"
+
+#include <fnmatch.h>
+
+#include "fleet/client/etcd.h"
+#include "fleet/status/status.h"
+
+/* It lies beside the reboot locks, where every machine may read. */
+#define ROLLOUT_KEY LOCK_PREFIX "rollout"
+#define SHOWN_MAX   100 /* Any machine can write a holder's name, so a message cuts it. */
+
+/* Gives the condition for a write, unless the lock has another holder. holder may be NULL. */
+static int read_rollout(struct fleet *f, const char *holder, int64_t *ret_when, struct err *e)
+{
+    cleanup_free struct key_entry *entry = NULL;
+    struct kv *kv = NULL;
+    const int r = etcd_connect(f, &kv, e) ?: kv_get(kv, SLICE_LIT(ROLLOUT_KEY), &entry, e);
+
+    *ret_when = entry ? entry->mod_revision : KV_CREATE;
+    if (r < 0)
+        return err_wrap(e, r, "read the rollout lock");
+    if (!entry || (holder && slice_eq_str(key_entry_value(entry), holder)))
+        return 0;
+    return err_say(e, ERR_IN_USE,
+                   "%s is restarting services; if it was interrupted, type it again there, or wait "
+                   "until etcd's key " ROLLOUT_KEY " expires",
+                   text_ascii(&f->a, key_entry_value(entry), SHOWN_MAX));
+}
+
+int locks_take_rollout(struct fleet *f, const char *holder, int64_t ttl_s, struct err *e)
+{
+    struct kv_write w = {SLICE_LIT(ROLLOUT_KEY), slice_str(holder), ttl_s};
+    const int r = read_rollout(f, holder, &w.when, e) ?: kv_put(f->etcd, &w, NULL, e);
+
+    return r == KV_CONFLICT ? err_say(e, ERR_UNAVAILABLE, "the rollout lock has changed") : r;
+}
+
+int locks_release_rollout(struct fleet *f, const char *holder, struct err *e)
+{
+    int64_t when;
+    int r = read_rollout(f, holder, &when, e);
+
+    if (r == 0 && when != KV_CREATE)
+        r = kv_delete(f->etcd, SLICE_LIT(ROLLOUT_KEY), when, e);
+    return MIN(r, 0);
+}
+
+int locks_check_no_rollout(struct fleet *f, struct err *e)
+{
+    int64_t when;
+
+    return read_rollout(f, NULL, &when, e);
+}
+
+/* A ticket whose lease has expired stays listed until another machine takes one. */
+static bool has_expired(struct fleet *f, const struct json *ticket)
+{
+    Etcdserverpb__LeaseTimeToLiveRequest q = ETCDSERVERPB__LEASE_TIME_TO_LIVE_REQUEST__INIT;
+    cleanup_response Etcdserverpb__LeaseTimeToLiveResponse *lease = NULL;
+
+    q.id = json_get_i64(ticket, "lease", 0);
+    if (!q.id)
+        return false;
+    const int r = etcd_call(f, "Lease/LeaseTimeToLive", &q.base,
+                            &etcdserverpb__lease_time_to_live_response__descriptor, (void *)&lease,
+                            &(struct err){0});
+    return r == ERR_LEASE_NOT_FOUND || (r == 0 && lease->ttl < 0);
+}
+
+static int check_semaphore(struct fleet *f, const struct key_entry *entry, struct err *e)
+{
+    /* Any machine can write these values, so they must not fill the task's arena. */
+    __attribute__((cleanup(arena_deinit))) struct arena a;
+    struct json *semaphore = NULL;
+
+    arena_init(&a, ARENA_MAX);
+    const char *key = text_ascii(&a, key_entry_key(entry), entry->key_len);
+    if (fnmatch("*/semaphore", key, 0) != 0)
+        return 0;
+    if (json_parse_object(&a, key_entry_value(entry), &semaphore, e) < 0)
+        return err_wrap(e, ERR_MALFORMED, "etcd's key %s", key);
+    json_each (holder, json_get(semaphore, "holders")) {
+        const struct json *ticket = json_get_slice(json_get(semaphore, "tickets"), holder->text);
+        const struct slice host = json_get_str(ticket, "host");
+        if (!has_expired(f, ticket))
+            return err_say(e, ERR_UNAVAILABLE,
+                           "%s holds the reboot lock; if that machine is gone, release the lock "
+                           "with 'stead locksmithctl unlock'",
+                           text_ascii(&a, host.n ? host : holder->text, SHOWN_MAX));
+    }
+    return 0;
+}
+
+int locks_check_no_reboot(struct fleet *f, struct err *e)
+{
+    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
+    struct kv *kv = NULL;
+    int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(LOCK_PREFIX), &keys, e);
+
+    for (const struct key_entry *entry = keys.first; r == 0 && entry; entry = entry->next)
+        r = check_semaphore(f, entry, e);
+    return r;
+}
