@@ -1,0 +1,221 @@
+/* stead config set, unset and apply, and the service that they start on each machine. */
+#include "base/clock.h"
+#include "base/file.h"
+#include "cli/ask.h"
+#include "fleet/cmd/command.h"
+#include "fleet/config/apply.h"
+#include "fleet/config/files.h"
+#include "fleet/config/store.h"
+#include "fleet/config/trial.h"
+#include "fleet/registry.h"
+
+#define DEFAULT_TIMEOUT_S 120
+#define SUBCOMMANDS       "set|unset|get|list|apply"
+
+struct options {
+    char *role, **skip;
+    uint64_t timeout_ns;
+    bool dry_run;
+};
+
+/* `stead config apply` takes all but the first. */
+static const struct opt table[] = {
+    OPT_STR("role", struct options, role, .arg = "server|worker",
+            .help = "only for that role, whose value wins over that for all machines"),
+    OPT_LIST("skip", struct options, skip, .arg = "NAME,...", .help = "machines to leave alone"),
+    OPT_DURATION("timeout", struct options, timeout_ns, .min = 5 * NS_PER_S,
+                 .max = ROLLING_TIMEOUT_MAX_S * NS_PER_S,
+                 .help = "how long a machine has to become healthy, by default 2m"),
+    OPT_DRY_RUN(struct options),
+    OPT_END,
+};
+
+/* A secret may have several lines. Any other value has one, which unseal keys may follow. */
+static int read_value(struct fleet *f, bool secret, const char **ret, struct err *e)
+{
+    if (!secret || isatty(STDIN_FILENO)) {
+        cleanup_free char *line = secret ? ask_secret("Value: ") : ask_line(NULL);
+        *ret = text_copy(&f->a, slice_str(line));
+        explicit_bzero(line, strlen(line));
+        return 0;
+    }
+    cleanup_buf struct buf input = {.max = CONFIG_VALUE_MAX + strlen("\r\n")};
+    const int r = file_read_fd(STDIN_FILENO, &input);
+    const struct slice value = slice_trim(buf_slice(&input), "\r\n");
+    *ret = text_copy(&f->a, value);
+    buf_wipe(&input);
+    if (r == -ENOBUFS || strlen(*ret) != value.n)
+        return err_say(e, ERR_USAGE, "a value has at most %d bytes, and no NUL", CONFIG_VALUE_MAX);
+    return r < 0 ? err_set(e, r, "read standard input") : 0;
+}
+
+static int take_value(struct fleet *f, char *argument, struct config_change *c, struct err *e)
+{
+    const struct config_key *k = config_key_find(c->key);
+    const bool secret = k && k->secret;
+
+    if (strcmp(argument, "-") == 0)
+        return read_value(f, secret, &c->value, e);
+    c->value = argument;
+    if (!secret)
+        return 0;
+    explicit_bzero(argument, strlen(argument));
+    return err_say(e, ERR_USAGE,
+                   "%s is a secret, and all users can see arguments: give - as VALUE, and the "
+                   "secret on standard input",
+                   c->key);
+}
+
+static int check_options(const struct fleet *f, const struct options *o, const char *key,
+                         struct err *e)
+{
+    const struct config_service *service = config_service_find(key);
+    enum role role = ROLE_SERVER;
+
+    if (o->role && role_parse(o->role, &role, e) < 0)
+        return ERR_USAGE;
+    if (service && !service_runs_on(&f->roster.settings, role, service_find(service->name)))
+        return err_say(e, ERR_USAGE, "no %s of this fleet runs %s", o->role ?: "machine",
+                       service->name);
+    if (!service && (o->skip || o->timeout_ns))
+        return err_say(e, ERR_USAGE, "%s restarts nothing, so it takes no --skip or --timeout",
+                       key);
+    return 0;
+}
+
+static int roll_out(struct fleet *f, const struct options *o, const struct config_change *c,
+                    struct err *e)
+{
+    const struct rolling ro = {.skip = o->skip,
+                               .timeout_s =
+                                   (unsigned)(o->timeout_ns / NS_PER_S) ?: DEFAULT_TIMEOUT_S,
+                               .dry_run = o->dry_run};
+    const int restarts = config_apply(f, c, &ro, e);
+
+    if (restarts == 0)
+        puts(o->dry_run ? "restart nothing" : "No service had to restart.");
+    if (restarts >= 0 && o->skip && !o->dry_run)
+        puts("'stead config apply' brings the settings to the skipped machines.");
+    return MIN(restarts, 0);
+}
+
+static void print_result(const struct fleet *f, const struct options *o,
+                         const struct config_change *c)
+{
+    const char *verb = c->value ? "set" : "unset", *who = o->role ?: "machine";
+
+    if (o->dry_run)
+        printf("%s %s for all %ss\n", verb, c->key, who);
+    else
+        printf("%s is %s for all %ss.\n", c->key, verb, who);
+    for (const char *const *role = role_names; !o->role && *role; role++)
+        if (json_get(config_scope(&f->roster.settings, *role), c->key))
+            printf("The %ss keep their own value, until you unset it with --role %s.\n", *role,
+                   *role);
+}
+
+static int run_change(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct config_change c = {o->role ?: CONFIG_ALL, args[0]};
+    int r = fleet_load_member(f, ROLE_SERVER, e);
+
+    /* A key that another release has stored can always be unset. */
+    if (r == 0 && (args[1] || !json_get(config_scope(&f->roster.settings, c.scope), c.key)))
+        r = config_check(&f->a, &c, e);
+    r = r ?: check_options(f, o, c.key, e);
+    if (r == 0 && args[1])
+        r = take_value(f, args[1], &c, e) ?: config_check(&f->a, &c, e);
+    r = r ?: registry_refresh(f, NULL, e);
+    if (r < 0)
+        return r;
+    if (o->dry_run)
+        puts("Without --dry-run, this command would:");
+    if (config_service_find(c.key))
+        r = roll_out(f, o, &c, e);
+    else if (!o->dry_run)
+        r = config_store(f, &c, e);
+    if (r == 0)
+        print_result(f, o, &c);
+    return r;
+}
+
+static int run_apply(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    const int r = fleet_load_member(f, ROLE_SERVER, e) ?: registry_refresh(f, NULL, e);
+
+    if (r == 0 && o->dry_run)
+        puts("Without --dry-run, this command would:");
+    return r ?: roll_out(f, o, NULL, e);
+}
+
+static int run_trial(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    return config_trial_run(f, e);
+}
+
+static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    return err_say(e, ERR_USAGE, "expected " SUBCOMMANDS "; 'stead config --help' has more");
+}
+
+const struct command command_config = {
+    "config",
+    SUBCOMMANDS,
+    "The fleet keeps settings for all its machines, or for those of one role. They are part of its "
+    "backups, and a machine that joins gets them.\n\n"
+    "subcommands:\n"
+    "  set    change a setting, on one machine after the other\n"
+    "  unset  remove a setting in the same way\n"
+    "  get    print one value\n"
+    "  list   show the settings, or all keys\n"
+    "  apply  bring the settings to the machines that lack them\n"
+    "  trial  the service that changes one machine's files\n",
+    .n_arguments = 1,
+    .run = run_unknown,
+    .anywhere = true,
+};
+
+const struct command command_config_set = {
+    "config set",
+    "KEY VALUE",
+    "Changes a setting of the fleet. 'stead config list --keys' shows the keys. With - as VALUE, "
+    "it is read from standard input, as a secret must be. Type this on a server.\n\n"
+    "A key of the form SERVICE.KEY restarts that service on one machine after the other, at once "
+    "and whatever the maintenance window is. The first machine that does not become healthy gets "
+    "its old settings back, and the value is not stored. A setting of vault needs the unseal keys "
+    "where 'stead upgrade' does. If the command is interrupted, type it again.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .n_arguments = 2,
+    .run = run_change,
+    .exclusive = true,
+};
+
+const struct command command_config_unset = {
+    "config unset",
+    "KEY",
+    "Removes a setting in the way that 'stead config set' changes one. A service returns to the "
+    "value that its file had before.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .n_arguments = 1,
+    .run = run_change,
+    .exclusive = true,
+};
+
+const struct command command_config_apply = {
+    "config apply",
+    .help = "Brings the stored settings to the machines whose files differ, in the way of 'stead "
+            "config set'. Type this on a server when a skipped machine is back, or to undo a "
+            "change that has stopped half way.\n",
+    COMMAND_OPTIONS(table + 1, struct options),
+    .run = run_apply,
+    .exclusive = true,
+};
+
+const struct command command_config_trial = {
+    "config trial",
+    .help = "Runs the service stead-config, which the agent starts. It restarts a service with new "
+            "settings, and puts the old ones back unless a server confirms them in time.\n",
+    .run = run_trial,
+};

@@ -1,0 +1,93 @@
+#include "fleet/config/store.h"
+
+#include "fleet/client/api.h"
+#include "fleet/client/etcd.h"
+#include "fleet/client/vault.h"
+#include "fleet/registry.h"
+
+#define SECRET_PATH   VAULT_STORE "/config/%s"
+#define VERSION_BYTES 8
+#define WAIT_S        20 /* An election passes within this time. */
+
+static int put_setting(struct fleet *f, void *change, struct err *e)
+{
+    struct settings s = {0};
+
+    /* etcd may have been restarted since the connection was made. */
+    etcd_disconnect(f);
+    const int r = registry_get_settings(f, &s, e) ?: config_change_settings(&f->a, change, &s, e);
+    return r ?: registry_put_settings(f, &s, e) ?: registry_refresh(f, NULL, e);
+}
+
+static int copy_secrets(struct fleet *f, void *unused, struct err *e)
+{
+    return config_copy_secrets(f, e);
+}
+
+int config_store(struct fleet *f, const struct config_change *c, struct err *e)
+{
+    const struct config_key *k = config_key_find(c->key);
+    struct config_change change = *c;
+
+    if (!k || !k->secret)
+        return fleet_retry(f, WAIT_S, put_setting, &change, e);
+    change.scope = CONFIG_SECRETS;
+    change.value = c->value ? fleet_random_hex(f, VERSION_BYTES) : NULL;
+    /* The servers' policy allows no deletion, so an unset secret is overwritten. */
+    const struct json *secret =
+        text_object(&f->a, "value", c->value ?: "", "version", change.value ?: "", NULL);
+    int r = vault_call(f, "PUT", text_fmt(&f->a, SECRET_PATH, k->name), secret, NULL, e);
+    r = r ?: fleet_retry(f, WAIT_S, put_setting, &change, e);
+    return r ?: fleet_retry(f, WAIT_S, copy_secrets, NULL, e);
+}
+
+static int copy_secret(struct fleet *f, const struct settings *s, const char *key,
+                       struct json *copy, struct err *e)
+{
+    struct arena *a = &f->a;
+    const char *wanted = text_member(a, config_scope(s, CONFIG_SECRETS), key);
+    const char *version_key = text_fmt(a, "%s.version", key);
+    struct json *response = NULL;
+
+    if (slice_eq_str(json_get_str(copy, version_key), wanted))
+        return 0;
+    const int r =
+        *wanted ? vault_call(f, "GET", text_fmt(a, SECRET_PATH, key), NULL, &response, e) : 0;
+    if (r < 0)
+        return err_wrap(e, r, "read the setting %s from vault", key);
+    const struct json *secret = json_get(response, "data");
+    json_set_cstr(copy, key, json_cstr(a, text_member(a, secret, "value")));
+    json_set_cstr(copy, version_key, json_cstr(a, text_member(a, secret, "version")));
+    if (!slice_eq_str(json_get_str(secret, "version"), wanted))
+        return err_say(e, ERR_UNAVAILABLE,
+                       "a change of the setting %s has not finished: if this lasts, set it again",
+                       key);
+    return 0;
+}
+
+int config_copy_secrets(struct fleet *f, struct err *e)
+{
+    struct settings s = {0};
+    struct json *copy = NULL;
+    const char *text = "";
+
+    if (!config_scope(&f->roster.settings, CONFIG_SECRETS))
+        return 0;
+    /* The settings are read again under the lock, so that a slow round cannot undo a command. */
+    cleanup_close int lock = fleet_lock("secrets", API_TIMEOUT_MS, e);
+    int r = lock < 0 ? lock : registry_get_settings(f, &s, e);
+    if (r < 0)
+        return r;
+    /* A copy that is missing or damaged is made anew. */
+    if (fleet_read_file(f, SECRETS_FILE, &text, NULL) < 0 ||
+        json_parse_object(&f->a, slice_str(text), &copy, NULL) < 0)
+        copy = json_obj(&f->a);
+    for (const struct config_key *k = config_keys; k->name; k++) {
+        struct err why = {0};
+        if (k->secret && copy_secret(f, &s, k->name, copy, &why) < 0)
+            r = err_say(e, why.code, "%s", why.msg);
+    }
+    return fleet_write_file(f, SECRETS_FILE, text_copy(&f->a, json_text(&f->a, copy)), 0600, NULL,
+                            e)
+               ?: r;
+}

@@ -1,0 +1,19 @@
+/*
+ * store: where the settings of `stead config` are kept. It is for servers only.
+ *
+ * A secret is in vault with a random version, which the fleet's settings repeat. So a server asks
+ * vault only when its copy in SECRETS_FILE is out of date. The functions return 0, or a failure of
+ * registry.h, vault.h or a file.
+ */
+#ifndef FLEET_CONFIG_STORE_H
+#define FLEET_CONFIG_STORE_H
+
+#include "fleet/config/keys.h"
+#include "fleet/fleet.h"
+
+/* Stores a change that config_check has passed, and updates f->roster and this server's copies. */
+int config_store(struct fleet *f, const struct config_change *c, struct err *e);
+/* Brings SECRETS_FILE up to date. f->roster must have come from etcd. */
+int config_copy_secrets(struct fleet *f, struct err *e);
+
+#endif
