@@ -11,6 +11,7 @@
 #include "fleet/standalone.h"
 #include "fleet/status/report.h"
 #include "fleet/vulcand.h"
+#include "fleet/config/files.h"
 
 static int start_unit(struct fleet *f, const void *unit, struct err *e)
 {
@@ -41,9 +42,10 @@ static int delete_old_nodes(struct fleet *f, const void *restoring, struct err *
 /* A member's files are the operator's to edit. If one cannot be read, its step says so. */
 static void add_service(struct plan *p, const struct service *s)
 {
-    if (p->fleet->stage != STAGE_MEMBER || service_lost_settings(p->fleet, s, &(struct err){0}))
-        service_plan(p, s);
-    else if (s->unit)
+    if (p->fleet->stage != STAGE_MEMBER || service_lost_settings(p->fleet, s, &(struct err){0})) {
+ service_plan(p, s); return; }
+ config_plan_repair(p, s);
+ if (s->unit)
         plan_add(p, start_unit, s->unit, "enable and start %s", s->unit);
 }
 

@@ -2,6 +2,8 @@
 #include "fleet/service.h"
 
 #include "fleet/client/etcd.h"
+#include "fleet/config/files.h"
+#include "fleet/config/trial.h"
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
 #include "fleet/network/move_files.h"
@@ -31,7 +33,8 @@ struct json *service_etcd_limits(struct fleet *f)
     struct json *limits = json_obj(&f->a);
     const char *text;
 
-    if (fleet_read_file(f, SETTINGS("etcd.yaml"), &text, NULL) < 0)
+    /* An inherited copy of a value of `stead config` would outlast a failed trial or an unset. */
+    if (config_preview(f, config_service_find("etcd"), "", &text, NULL) < 0)
         return limits;
     for (const char *const *key = etcd_limits; *key; key++) {
         const char *value = standalone_etcd_setting(f, text, *key);
@@ -236,7 +239,8 @@ static const char *locksmith_settings(struct fleet *f, const char *original)
 /* A user and a password would take the place of the certificate's user. */
 const struct service services[] = {
     {"client settings", .path = SETTINGS("client.env"), MERGE_ENV, client_settings},
-    {"agent", "stead-fleet", "stead-fleet", .ports = {PORT_AGENT, PORT_ETCD_PROXY, PORT_VAULT_PROXY}},
+    {"agent", "stead-fleet", "stead-fleet", .ports = {PORT_AGENT, PORT_ETCD_PROXY, PORT_VAULT_PROXY},
+     .remove_files = config_remove_files},
     {"etcd", "stead-etcd", "stead-etcd", SETTINGS("etcd.yaml"), MERGE_YAML, etcd_settings,
      (const char *const[]){"initial-cluster", "initial-cluster-state", "force-new-cluster",
                            "discovery", "discovery-srv", "discovery-token", NULL},

@@ -20,7 +20,7 @@ _stead() {
         [[ $word =~ ^[a-z][a-z-]*$ ]] && command+=("$word")
     done
     case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
-    1:*) words='init join status doctor repair move token leave remove unseal upgrade rotate-ca trust update backup restore ready
+    1:*) words='init join status doctor repair move token leave remove unseal config upgrade rotate-ca trust update backup restore ready
         up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd skydns vulcand vctl flanneld
         announce check drill plan approve --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;
@@ -35,6 +35,10 @@ _stead() {
         ;;
     2:drill:*) words='run validate report status undo' ;;
     *:drill:*:-*) words=$(_stead_flags "$current" drill "${command[@]:0:1}") ;;
+    2:config:*) words='set unset get list apply' ;;
+    *:config:--role:*) words='server worker' ;;
+    *:config:*:-*) words=$(_stead_flags "$current" config "${command[@]:0:1}") ;;
+    *:config:[gs]et:* | *:config:unset:*) words=$(stead config list --keys 2>/dev/null | cut -d' ' -f1) ;;
     2:trust:*) words='learn admit sign check apply machines' ;;
     2:update:*) words='build disk install keep start stop status' ;;
     *:plan:*:-* | *:trust:*:-* | *:update:*:-*) words=$(_stead_flags "$current" "$tool" "${command[@]:0:1}") ;;

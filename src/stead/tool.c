@@ -14,6 +14,7 @@ const struct tool fleet_commands[] = {
     {"leave", "take this machine out of its fleet"},
     {"remove", "remove a machine that has died"},
     {"unseal", "unseal vault on all servers"},
+    {"config", "change a setting on all machines, one after the other"},
     {"upgrade", "restart the services of one machine after the other"},
     {"rotate-ca", "replace the certificate authority"},
     {"trust", "admit machines by their TPM and by what they have booted"},

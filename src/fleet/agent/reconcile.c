@@ -1,6 +1,7 @@
 #include "fleet/agent/reconcile.h"
 
 #include "base/log.h"
+#include "fleet/config/store.h"
 #include "fleet/client/api.h"
 #include "fleet/ca.h"
 #include "fleet/client/etcd.h"
@@ -215,6 +216,11 @@ static int narrow_rights(struct round *round, struct err *e)
     return r ?: worker_rights_reconcile(round->f, e);
 }
 
+static int copy_secrets(struct round *round, struct err *e)
+{
+    return config_copy_secrets(round->f, e);
+}
+
 static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_UNSEAL] = unseal,
     [STEP_FOLLOW_CAS] = follow_cas,
@@ -230,6 +236,7 @@ static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_SHARE_SEAL_KEY] = share_seal_key,
     [STEP_REMOVE_CA_KEY] = remove_ca_key,
     [STEP_NARROW_RIGHTS] = narrow_rights,
+    [STEP_COPY_SECRETS] = copy_secrets,
 };
 
 static unsigned conditions_of(const struct round *round)

@@ -3,6 +3,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/log.h"
+#include "fleet/config/trial.h"
 #include "fleet/ca.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
@@ -313,6 +314,7 @@ static const struct route routes[] = {
      .needs_quorum = true, .attested = true},
     {"/v1/moved", move_serve_notice, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
+    {CONFIG_ROUTE, config_trial_serve, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},

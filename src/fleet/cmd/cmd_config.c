@@ -8,6 +8,7 @@
 #include "fleet/config/store.h"
 #include "fleet/config/trial.h"
 #include "fleet/registry.h"
+#include "fleet/rights/worker_rights.h"
 
 #define DEFAULT_TIMEOUT_S 120
 #define SUBCOMMANDS       "set|unset|get|list|apply"
@@ -127,6 +128,8 @@ static int run_change(struct fleet *f, const void *options, char **args, struct 
     if (r == 0 && args[1])
         r = take_value(f, args[1], &c, e) ?: config_check(&f->a, &c, e);
     r = r ?: registry_refresh(f, NULL, e);
+    if (r == 0 && c.value && strcmp(c.key, WORKER_RIGHTS) == 0)
+        r = worker_rights_check_fleet(f, c.value, e);
     if (r < 0)
         return r;
     if (o->dry_run)

@@ -36,6 +36,13 @@ struct command {
 
 extern const struct command command_agent;
 extern const struct command command_backup;
+extern const struct command command_config;
+extern const struct command command_config_apply;
+extern const struct command command_config_get;
+extern const struct command command_config_list;
+extern const struct command command_config_set;
+extern const struct command command_config_trial;
+extern const struct command command_config_unset;
 extern const struct command command_doctor;
 extern const struct command command_guard;
 extern const struct command command_init;
@@ -43,6 +50,7 @@ extern const struct command command_join;
 extern const struct command command_leave;
 extern const struct command command_probe_pod;
 extern const struct command command_move;
+extern const struct command command_permit_reboot;
 extern const struct command command_ready;
 extern const struct command command_remove;
 extern const struct command command_repair;

@@ -4,6 +4,11 @@
 #include "base/utf8.h"
 #include "fleet/config/service_keys.h"
 #include "fleet/core/window.h"
+#include "fleet/backup/offsite.h"
+#include "fleet/backup/s3_name.h"
+#include "fleet/core/names.h"
+#include "fleet/monitor/webhook.h"
+#include "fleet/rights/worker_rights.h"
 
 static int check_window(const char *value, struct err *e)
 {
@@ -13,14 +18,14 @@ static int check_window(const char *value, struct err *e)
 /* clang-format off */
 const struct config_key config_keys[] = {
     {WINDOW_KEY, "when reboots, upgrades and updates may begin, in UTC: \"Sat 02:00 4h\"", check_window, .by_role = true},
-    {"names", "further DNS names and addresses in the servers' certificates"},
-    {"worker-rights", "what a worker may change in etcd"},
-    {"backup-to", "where backups are copied to"},
-    {"backup-s3-endpoint", "the URL of the S3 store"},
-    {"backup-s3-region", "the region of the S3 store"},
-    {"backup-s3-credentials", "the keys for the S3 store", .secret = true},
-    {"backup-command", "a command that gets each backup", .secret = true},
-    {"webhook", "a URL that is told when the fleet's state changes", .secret = true},
+    {NAMES_KEY, "further DNS names and addresses in the servers' certificates", names_check},
+    {WORKER_RIGHTS, "which names, backends and subnets a worker may change: own or shared", worker_rights_check},
+    {"backup-to", "where backups are copied to: s3://BUCKET/PREFIX", s3_location_check},
+    {"backup-s3-endpoint", "the URL of the S3 store", s3_endpoint_check},
+    {"backup-s3-region", "the region of the S3 store", s3_region_check},
+    {"backup-s3-credentials", "the keys for the S3 store: ID:SECRET", s3_credentials_check, .secret = true},
+    {"backup-command", "a command that gets each backup", offsite_command_check, .secret = true},
+    {WEBHOOK_SETTING, "a URL that is told when the fleet's state changes", webhook_check, .secret = true},
     {NULL},
 };
 /* clang-format on */

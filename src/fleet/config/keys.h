@@ -1,5 +1,5 @@
 /*
- * keys: the keys of `stead config`, and the checks of their values. The module is pure.
+ * keys: the keys of `stead config`, and the checks of their values. They change nothing.
  *
  * The fleet's own keys are read where they are used, so they need no restart. A key with a dot
  * belongs to a service (service_keys.h).

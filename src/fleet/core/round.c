@@ -17,6 +17,7 @@ const struct rule round_rules[] = {
     {STEP_COMPLETE_REMOVALS, SERVING | IF_UNSEALED},
     {STEP_PROMOTE, SERVING},
     {STEP_ADVANCE_UPDATE, SERVING},
+    {STEP_COPY_SECRETS, SERVING | IF_UNSEALED},
     /* Until the machine is a member, its command does these. */
     {STEP_SHARE_SEAL_KEY, SERVING | IF_MEMBER | IF_UNSEALED},
     {STEP_REMOVE_CA_KEY, SERVING | IF_MEMBER},

@@ -67,6 +67,7 @@ enum step {
     STEP_COMPLETE_REMOVALS,
     STEP_ADVANCE_UPDATE,
     STEP_NARROW_RIGHTS,
+    STEP_COPY_SECRETS,
     /* A server admits and removes another machine with these (cluster.h). */
     STEP_ADD_RECORD,
     STEP_GRANT_ETCD,

@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
+#include "fleet/config/files.h"
 #include "fleet/client/api.h"
 #include "fleet/cert.h"
 #include "fleet/client/etcd.h"
@@ -327,6 +328,7 @@ static struct json *make(struct fleet *f, bool probe)
         facts.probes[PROBE_WRITE] = (struct probe){PROBE_UNKNOWN, "it is still joining or leaving"};
     facts.now_s = fleet_now_s();
     struct json *report = facts_report(&f->a, &facts);
+    json_set_cstr(report, "config", config_report(f));
     guard_correct_report(f, &f->self, report);
     return report;
 }

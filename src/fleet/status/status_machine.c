@@ -4,6 +4,7 @@
 #include <fnmatch.h>
 
 #include "fleet/identity.h"
+#include "fleet/config/files.h"
 
 #define WORD_MAX 16 /* bytes of a foreign text in a column */
 /* An honest machine has fewer problems, and no machine runs as many pods. */
@@ -176,6 +177,9 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     if (*webhook)
         judge_add(j, j->notes, r->machine, text_fmt(j->a, "the webhook fails: %s", webhook),
                   "It is tried again. Check the receiver and the setting.");
+    const char *drift = config_describe_drift(j->a, j->in->settings, r->machine->role, r->json);
+    if (drift)
+        add_problem(j, row, r->machine, drift, "Type 'stead config apply' on a server.");
     judge_work(j, row, r);
     judge_clock(j, row, r);
     set_text(j, row, "version", status_clean_to(j->a, json_get_str(r->json, "version"), WORD_MAX));
