@@ -25,9 +25,9 @@ char *client_http_authorization(const struct client_conf *conf)
     return xasprintf("Basic %s", text);
 }
 
-int client_http_start(const struct endpoint *ep, struct tls_context *tls,
-                      const struct client_http_request *rq, uint64_t deadline_ns,
-                      struct http_pending **ret, struct err *e)
+static int start(const struct endpoint *ep, struct tls_context *tls,
+                 const struct client_http_request *rq, uint64_t deadline_ns, bool keep,
+                 struct http_pending **ret, struct err *e)
 {
     struct http_header headers[4] = {{SLICE_LIT("Connection"), SLICE_LIT("close")}};
     struct http_pending_conf conf = {
@@ -37,7 +37,7 @@ int client_http_start(const struct endpoint *ep, struct tls_context *tls,
         .method = rq->method,
         .target = rq->target,
         .headers = headers,
-        .nheaders = 1,
+        .nheaders = keep ? 0 : 1,
         .body = rq->body,
         .response_max = rq->response_max,
     };
@@ -51,8 +51,27 @@ int client_http_start(const struct endpoint *ep, struct tls_context *tls,
             (struct http_header){SLICE_LIT("Content-Type"), slice_str(rq->type)};
     if (rq->extra.value.p)
         headers[conf.nheaders++] = rq->extra;
+    if (keep && *ret) {
+        if (http_pending_next(*ret, &conf, NULL) == 0)
+            return 0;
+        http_pending_free(take_ptr(ret));
+    }
     int r = client_dial(ep, deadline_ns, &conf.fd, e);
     return r < 0 ? r : http_pending_start(&conf, ret, e);
+}
+
+int client_http_start(const struct endpoint *ep, struct tls_context *tls,
+                      const struct client_http_request *rq, uint64_t deadline_ns,
+                      struct http_pending **ret, struct err *e)
+{
+    return start(ep, tls, rq, deadline_ns, false, ret, e);
+}
+
+int client_http_start_kept(const struct endpoint *ep, struct tls_context *tls,
+                           const struct client_http_request *rq, uint64_t deadline_ns,
+                           struct http_pending **kept, struct err *e)
+{
+    return start(ep, tls, rq, deadline_ns, true, kept, e);
 }
 
 int client_http_wait(struct http_pending *p, uint64_t deadline_ns, int wake_fd,

@@ -28,6 +28,11 @@ struct client_http_request {
 int client_http_start(const struct endpoint *ep, struct tls_context *tls,
                       const struct client_http_request *rq, uint64_t deadline_ns,
                       struct http_pending **ret, struct err *e);
+/* The same, but the connection stays open. *kept is NULL or an earlier request to the same endpoint
+ * with the same tls, whose connection is used if it can be. It is replaced, by NULL on failure. */
+int client_http_start_kept(const struct endpoint *ep, struct tls_context *tls,
+                           const struct client_http_request *rq, uint64_t deadline_ns,
+                           struct http_pending **kept, struct err *e);
 /* http_pending_wait, with the response in *ret, which is valid as long as p. What is not HTTP gives
  * ERR_UNAVAILABLE, so that the caller goes on to another endpoint. */
 int client_http_wait(struct http_pending *p, uint64_t deadline_ns, int wake_fd,

@@ -137,7 +137,11 @@ int client_ask_on_socket(struct http_client *c, const struct http_ask *ask,
         return -EINVAL;
     }
     call->to.authority = call->to.target = SLICE_EMPTY; /* They were the caller's. */
-    http_conn_adopt(call, fd);
+    call->again = true; /* Only the caller can make another connection. */
+    if (fd >= 0)
+        http_conn_adopt(call, fd);
+    else
+        http_conn_use(container_of(c->idle.next, struct http_conn, idle), call);
     return 0;
 }
 

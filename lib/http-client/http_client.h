@@ -102,6 +102,10 @@ struct http_pending;
  * nothing has been sent. */
 int http_pending_start(const struct http_pending_conf *conf, struct http_pending **ret,
                        struct err *e);
+/* Sends another request on the connection of p, and forgets the last response. conf is for the same
+ * server, and its fd is not used. Returns 0, ERR_USAGE as above, or -ENOTCONN if that response is
+ * incomplete or the connection has ended. After a failure nothing has been sent. */
+int http_pending_next(struct http_pending *p, const struct http_pending_conf *conf, struct err *e);
 /* Closes the connection. NULL is allowed. */
 void http_pending_free(struct http_pending *p);
 static inline void cleanup_http_pending_p(struct http_pending **p)

@@ -126,7 +126,7 @@ void http_conn_close(struct http_conn *c);
 struct http_client *client_alloc(const struct http_client_conf *conf);
 /* Sends a request over a connected socket, to the host and target in `to`. ask's URL and time
  * limits are not used, and on_done may be called from within. 0, and the socket is taken; or
- * -EINVAL. */
+ * -EINVAL. With -1 as fd, it uses the client's idle connection, which must exist. */
 int client_ask_on_socket(struct http_client *c, const struct http_ask *ask,
                          const struct http_url *to, int fd);
 /* The call of the connection ends; r as in on_done. spent: the connection cannot go on. */

@@ -99,21 +99,9 @@ static int fill_standard_fds(int *socket_fd)
     return 0;
 }
 
-int http_pending_start(const struct http_pending_conf *conf, struct http_pending **ret,
-                       struct err *e)
+static int send_request(struct http_pending *p, const struct http_pending_conf *conf, int fd,
+                        struct err *e)
 {
-    cleanup_close int fd = conf->fd;
-    cleanup_free struct http_pending *p = xcalloc(1, sizeof *p);
-
-    assert(fd >= 0 && conf->server_name && conf->authority);
-    int r = fill_standard_fds(&fd);
-    if (r == 0)
-        r = uv_loop_init(&p->loop);
-    if (r < 0)
-        return err_set(e, r, "make an event loop");
-    buf_init(&p->body, conf->response_max);
-    p->client = client_alloc(&(struct http_client_conf){.loop = &p->loop, .tls = conf->tls});
-
     struct http_url to = {.tls = conf->tls != NULL,
                           .authority = slice_str(conf->authority),
                           .target = slice_str(conf->target)};
@@ -129,16 +117,50 @@ int http_pending_start(const struct http_pending_conf *conf, struct http_pending
         .user = p,
     };
     const sigset_t before = block_sigpipe();
-    r = strlen(conf->server_name) < sizeof to.host ? client_ask_on_socket(p->client, &ask, &to, fd)
-                                                   : -EINVAL;
+    const int r = strlen(conf->server_name) < sizeof to.host
+                      ? client_ask_on_socket(p->client, &ask, &to, fd)
+                      : -EINVAL;
     restore_signals(&before);
+    return r < 0 ? err_say(e, ERR_USAGE, "not a request that can be sent in HTTP") : 0;
+}
+
+int http_pending_start(const struct http_pending_conf *conf, struct http_pending **ret,
+                       struct err *e)
+{
+    cleanup_close int fd = conf->fd;
+    cleanup_free struct http_pending *p = xcalloc(1, sizeof *p);
+
+    assert(fd >= 0 && conf->server_name && conf->authority);
+    int r = fill_standard_fds(&fd);
+    if (r == 0)
+        r = uv_loop_init(&p->loop);
+    if (r < 0)
+        return err_set(e, r, "make an event loop");
+    buf_init(&p->body, conf->response_max);
+    p->client = client_alloc(&(struct http_client_conf){.loop = &p->loop, .tls = conf->tls});
+    r = send_request(p, conf, fd, e);
     if (r < 0) {
         http_pending_free(take_ptr(&p));
-        return err_say(e, ERR_USAGE, "not a request that can be sent in HTTP");
+        return r;
     }
     take_fd(&fd);
     *ret = take_ptr(&p);
     return 0;
+}
+
+int http_pending_next(struct http_pending *p, const struct http_pending_conf *conf, struct err *e)
+{
+    /* The server may have closed the connection while the loop stood still. */
+    run_loop(p, UV_RUN_NOWAIT);
+    if (p->client->nidle == 0)
+        return err_set(e, -ENOTCONN, "send another request");
+    p->done = false;
+    p->status = 0;
+    p->nheaders = 0;
+    free(take_ptr(&p->header_text));
+    buf_deinit(&p->body);
+    buf_init(&p->body, conf->response_max);
+    return send_request(p, conf, -1, e);
 }
 
 static void on_stopped(void *ctx)

@@ -5,6 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <poll.h>
 #include <signal.h>
 #include <sys/eventfd.h>
 #include <sys/wait.h>
@@ -103,6 +104,34 @@ static void a_response_has_to_be_whole_and_within_its_limit(void **state)
     }
 }
 
+static void a_connection_is_used_again_only_while_it_is_idle_and_open(void **state)
+{
+    const struct http_pending_conf next = {.server_name = "name",
+                                           .authority = "host:1",
+                                           .method = "GET",
+                                           .target = "/2",
+                                           .response_max = RESPONSE_MAX};
+    cleanup_close int server = -1;
+    cleanup_http_pending struct http_pending *p = NULL;
+    struct pollfd client = {connect_pair(&server), POLLIN};
+
+    assert_int_equal(start(client.fd, "/1", SLICE_EMPTY, &p), 0);
+    assert_int_equal(http_pending_next(p, &next, NULL), -ENOTCONN);
+    respond(server, "HTTP/1.1 200 OK\r\nX-Index: 7\r\nContent-Length: 1\r\n\r\n1");
+    assert_int_equal(http_pending_wait(p, in_ms(LONG_MS), -1, NULL), 0);
+
+    assert_int_equal(http_pending_next(p, &next, NULL), 0);
+    assert_int_equal(http_pending_wait(p, in_ms(SHORT_MS), -1, NULL), ERR_DEADLINE);
+    respond(server, "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n2");
+    assert_int_equal(http_pending_wait(p, in_ms(LONG_MS), -1, NULL), 0);
+    assert_true(slice_eq_str(http_pending_body(p), "2"));
+    assert_null(http_pending_header(p, "x-index").p);
+
+    shutdown(server, SHUT_WR);
+    assert_int_equal(poll(&client, 1, LONG_MS), 1);
+    assert_int_equal(http_pending_next(p, &next, NULL), -ENOTCONN);
+}
+
 static void a_target_with_a_line_end_is_not_sent(void **state)
 {
     cleanup_close int server = -1;
@@ -149,6 +178,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_wait_is_left_and_taken_up_again),
         cmocka_unit_test(a_response_has_to_be_whole_and_within_its_limit),
+        cmocka_unit_test(a_connection_is_used_again_only_while_it_is_idle_and_open),
         cmocka_unit_test(a_target_with_a_line_end_is_not_sent),
         cmocka_unit_test(a_broken_connection_raises_no_signal),
         cmocka_unit_test(closed_standard_streams_do_no_harm),
