@@ -12,7 +12,7 @@
 #define SYSTEMD_SOCKET "unix:path=/run/systemd/private"
 #define SYSTEMD_MARK   "/run/systemd/system" /* sd_booted(3) */
 
-#define cleanup_bus     __attribute__((cleanup(sd_bus_close_unrefp)))
+#define cleanup_bus     __attribute__((cleanup(release_bus)))
 #define cleanup_message __attribute__((cleanup(sd_bus_message_unrefp)))
 #define cleanup_error   __attribute__((cleanup(sd_bus_error_free)))
 
@@ -38,13 +38,38 @@ int unit_check_system(struct err *e)
     return 0;
 }
 
-int unit_connect(unsigned timeout_s, sd_bus **ret)
-{
-    int r = sd_bus_new(ret);
+static _Thread_local bool keeps_connection;
+static _Thread_local sd_bus *kept;
 
-    r = r < 0 ? r : sd_bus_set_address(*ret, SYSTEMD_SOCKET);
-    r = r < 0 ? r : sd_bus_set_method_call_timeout(*ret, timeout_s * NS_PER_S / NS_PER_US);
-    return r < 0 ? r : sd_bus_start(*ret);
+void unit_keep_connection(void)
+{
+    keeps_connection = true;
+}
+
+static void release_bus(sd_bus **bus)
+{
+    if (*bus != kept)
+        sd_bus_close_unref(*bus);
+}
+
+static int connect_systemd(unsigned timeout_s, sd_bus **ret)
+{
+    int r = kept ? 1 : -ENOTCONN;
+
+    /* This discards old signals, and fails if systemd has been executed again meanwhile. */
+    while (r > 0)
+        r = sd_bus_process(kept, NULL);
+    if (r < 0)
+        kept = sd_bus_close_unref(kept);
+    *ret = kept;
+    if (!kept) {
+        r = sd_bus_new(ret);
+        r = r < 0 ? r : sd_bus_set_address(*ret, SYSTEMD_SOCKET);
+        r = r < 0 ? r : sd_bus_start(*ret);
+    }
+    if (r >= 0 && keeps_connection)
+        kept = *ret;
+    return r < 0 ? r : sd_bus_set_method_call_timeout(*ret, timeout_s * NS_PER_S / NS_PER_US);
 }
 
 /* Turns a failure of sd-bus into one of this module. */
@@ -68,8 +93,8 @@ static int read_value(struct fleet *f, sd_bus_message *reply, const char **ret)
     if (r > 0 && strcmp(type, "s") == 0) {
         r = sd_bus_message_read(reply, "v", "s", &text);
         *ret = text_fmt(&f->a, "%s", text);
-    } else if (r > 0 && strcmp(type, "u") == 0) {
-        r = sd_bus_message_read(reply, "v", "u", &number);
+    } else if (r > 0 && (strcmp(type, "u") == 0 || strcmp(type, "b") == 0)) {
+        r = sd_bus_message_read(reply, "v", *type == 'u' ? "u" : "b", &number);
         *ret = text_fmt(&f->a, "%" PRIu32, number);
     } else {
         char hex[SD_ID128_STRING_MAX] = "";
@@ -221,11 +246,28 @@ static int call_manager(struct err *e, const char *method, const char *types, ..
     return r < 0 ? failure(r, &error, UNIT_WAIT_S, e) : 0;
 }
 
+static bool shows(struct fleet *f, const char *unit, const char *property, const char *expected)
+{
+    const char *value;
+
+    return unit_show(f, unit, property, &value, NULL) == 0 && strcmp(value, expected) == 0;
+}
+
+/* A reload is a sixth of the work of a worker's join. It is left out there unless systemd has
+ * cached the unit's old state, or asks for one. Until the next, multi-user.target has its old list
+ * of units, which matters only if that target is started or isolated again. */
+static void note_change(struct fleet *f, const char *unit, const char *state)
+{
+    f->units_changed = f->units_changed || f->stage != STAGE_JOINING ||
+                       f->self.role != ROLE_WORKER || !shows(f, unit, "UnitFileState", state) ||
+                       !shows(f, unit, "NeedDaemonReload", "0");
+}
+
 int unit_enable(struct fleet *f, const char *unit, struct err *e)
 {
     const int r = call_manager(e, "EnableUnitFiles", "asbb", 1, full_name(f, unit), false, false);
 
-    f->units_changed = true;
+    note_change(f, unit, "enabled");
     return r < 0 ? err_wrap(e, r, "enable %s", unit) : unit_do(f, UNIT_START, unit, UNIT_WAIT_S, e);
 }
 
@@ -233,7 +275,7 @@ int unit_disable(struct fleet *f, const char *unit, struct err *e)
 {
     const int r = call_manager(e, "DisableUnitFiles", "asb", 1, full_name(f, unit), false);
 
-    f->units_changed = true;
+    note_change(f, unit, "disabled");
     return r < 0 ? err_wrap(e, r, "disable %s", unit) : unit_do(f, UNIT_STOP, unit, UNIT_WAIT_S, e);
 }
 

@@ -14,6 +14,10 @@ struct sd_bus;
 /* Connects to systemd. Returns what sd-bus does. The caller closes *ret, also after a failure. */
 int unit_connect(unsigned timeout_s, struct sd_bus **ret);
 
+/* From now on, this thread uses one connection, because each new one costs systemd milliseconds. It
+ * is not for a daemon: systemd queues its signals for a connection that nobody reads. */
+void unit_keep_connection(void);
+
 /* Each does what systemctl's command of that name does. */
 enum unit_job {
     UNIT_START,
@@ -35,12 +39,14 @@ int unit_queue(struct fleet *f, enum unit_job job, const char *unit, struct err 
 /* Enables a unit and starts it, or disables it and stops it. They fail as unit_do does. */
 int unit_enable(struct fleet *f, const char *unit, struct err *e);
 int unit_disable(struct fleet *f, const char *unit, struct err *e);
-/* Does what `systemctl daemon-reload` does if either of them was called, because systemd reports
- * the old state of such a unit until then. A reload is slow, so there is one for all of them. */
+/* Does what `systemctl daemon-reload` does if either of them has made that necessary: systemd may
+ * report the old state of such a unit until then. A reload is slow, so there is one for all of
+ * them. */
 int unit_reload(struct fleet *f, struct err *e);
 
 /* Gives a text, a 32-bit number or an id of a unit, such as ActiveState, MainPID or InvocationID,
- * as `systemctl show` prints it. Any user but root asks through the system bus. */
+ * as `systemctl show` prints it, or a boolean as 0 or 1. Any user but root asks through the system
+ * bus. */
 int unit_show(struct fleet *f, const char *unit, const char *property, const char **ret,
               struct err *e);
 /* Returns 1 if the unit runs or is starting, 0 if not, or a failure of unit_show. */
