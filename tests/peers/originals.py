@@ -5,6 +5,7 @@ scripts/conda-peers installs some of them, and ./dev unpacks Debian's Prometheus
   PEER_ETCD, PEER_ETCDCTL             one release from 3.4 to 3.7, built with Go 1.19 or later
   PEER_ETCD_3_6, PEER_ETCD_3_7        those releases of etcd
   PEER_STEAD_ETCD                     the etcd of stead 0.2
+  PEER_STEAD_FLEET                    stead-fleet in a whole build of stead 0.3
   PEER_CONSUL_TEMPLATE, PEER_CONFD    consul-template 0.41.1 and confd 0.17
   PEER_SKYDNS, PEER_COREDNS, PEER_VULCAND, PEER_VCTL, PEER_FLANNELD
   PEER_CONTAINERD                     containerd 1.6, with its shim beside it. It needs root, version 1 of cgroups, and kubelet and
@@ -48,6 +49,7 @@ PROGRAMS = {
     "PEER_ETCD_3_6": "upstream's etcd 3.6",
     "PEER_ETCD_3_7": "upstream's etcd 3.7, with its etcdctl and etcdutl beside it",
     "PEER_STEAD_ETCD": "the etcd of stead 0.2",
+    "PEER_STEAD_FLEET": "stead-fleet in a whole build of stead 0.3",
     "PEER_VULCAND": "upstream's vulcand 0.9",
     "PEER_VCTL": "upstream's vctl 0.9",
 }
