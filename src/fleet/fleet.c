@@ -8,6 +8,7 @@
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "etcd-client/kv.h"
+#include "http-client/http_client.h"
 #include "io/tls.h"
 #include "wire/json/json_indent.h"
 
@@ -23,6 +24,7 @@ void fleet_init(struct fleet *f)
 void fleet_deinit(struct fleet *f)
 {
     kv_free(f->etcd);
+    http_pending_free(f->own_vault);
     tls_context_free(f->tls);
     arena_reset_wipe(&f->a);
     arena_deinit(&f->a);

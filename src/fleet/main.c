@@ -78,6 +78,8 @@ static int run(const struct command *c, const void *options, char **args, struct
         return r;
     if (c->exclusive && (lock = fleet_lock("command", 0, e)) < 0)
         return lock;
+    if (c->exclusive)
+        unit_keep_connection();
     /* Keys pass through this process. Where memory cannot be locked, there are still no core files.
      */
     (void)locked_process(true);
