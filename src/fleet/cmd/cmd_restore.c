@@ -28,7 +28,7 @@ static const struct opt table[] = {
     OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: an old server's address if it has one, or else its address on the default route)"),
     OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: where the first server had them)"),
     OPT_BOOL("set-data-aside", struct options, set_data_aside, .help = "go on although this machine's etcd or vault has data, which then stays unused in its directory"),
-    OPT_BOOL("force", struct options, force, .help = "go on although an etcd of an unknown fleet listens at an old server's address"),
+    OPT_BOOL("force", struct options, force, .help = "go on although an etcd of an unknown fleet listens at an old server's address, or the backup's time is in the future"),
     OPT_DRY_RUN(struct options),
     OPT_END,
 };
@@ -177,10 +177,11 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     r = r ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
     if (r < 0)
         return r;
-    if (fleet_now_s() < m->time_s - CERT_BACKDATE_S)
-        return err_say(e, ERR_CONFIG,
-                       "this machine's clock is behind the time of the backup: set it, as with "
-                       "'timedatectl set-ntp true'");
+    if (fleet_now_s() < m->time_s - CERT_BACKDATE_S && !o->force)
+        return err_say(
+            e, ERR_CONFIG,
+            "this machine's clock is behind the time of the backup: set it, as with "
+            "'timedatectl set-ntp true', or give --force if the backup's time was wrong");
     f->etcd_limits = m->etcd_limits;
     r = f->stage == STAGE_NONE ? prepare_new(f, o, m, e) : prepare_again(f, o, m, e);
     r = r ?: kubernetes_choose(f, o->kubernetes, e) ?: host_check_pod_network(f, f->self.address, e);
