@@ -43,9 +43,11 @@ static int delete_old_nodes(struct fleet *f, const void *restoring, struct err *
 static void add_service(struct plan *p, const struct service *s)
 {
     if (p->fleet->stage != STAGE_MEMBER || service_lost_settings(p->fleet, s, &(struct err){0})) {
- service_plan(p, s); return; }
- config_plan_repair(p, s);
- if (s->unit)
+        service_plan(p, s);
+        return;
+    }
+    config_plan_repair(p, s);
+    if (s->unit)
         plan_add(p, start_unit, s->unit, "enable and start %s", s->unit);
 }
 

@@ -52,6 +52,15 @@ static void release_bus(sd_bus **bus)
         sd_bus_close_unref(*bus);
 }
 
+int unit_connect(unsigned timeout_s, sd_bus **ret)
+{
+    int r = sd_bus_new(ret);
+
+    r = r < 0 ? r : sd_bus_set_address(*ret, SYSTEMD_SOCKET);
+    r = r < 0 ? r : sd_bus_set_method_call_timeout(*ret, timeout_s * NS_PER_S / NS_PER_US);
+    return r < 0 ? r : sd_bus_start(*ret);
+}
+
 static int connect_systemd(unsigned timeout_s, sd_bus **ret)
 {
     int r = kept ? 1 : -ENOTCONN;
@@ -59,17 +68,14 @@ static int connect_systemd(unsigned timeout_s, sd_bus **ret)
     /* This discards old signals, and fails if systemd has been executed again meanwhile. */
     while (r > 0)
         r = sd_bus_process(kept, NULL);
-    if (r < 0)
-        kept = sd_bus_close_unref(kept);
-    *ret = kept;
-    if (!kept) {
-        r = sd_bus_new(ret);
-        r = r < 0 ? r : sd_bus_set_address(*ret, SYSTEMD_SOCKET);
-        r = r < 0 ? r : sd_bus_start(*ret);
+    if (r == 0) {
+        *ret = kept;
+        return sd_bus_set_method_call_timeout(kept, timeout_s * NS_PER_S / NS_PER_US);
     }
-    if (r >= 0 && keeps_connection)
-        kept = *ret;
-    return r < 0 ? r : sd_bus_set_method_call_timeout(*ret, timeout_s * NS_PER_S / NS_PER_US);
+    sd_bus_close_unref(kept);
+    r = unit_connect(timeout_s, ret);
+    kept = r >= 0 && keeps_connection ? *ret : NULL;
+    return r;
 }
 
 /* Turns a failure of sd-bus into one of this module. */
@@ -93,8 +99,8 @@ static int read_value(struct fleet *f, sd_bus_message *reply, const char **ret)
     if (r > 0 && strcmp(type, "s") == 0) {
         r = sd_bus_message_read(reply, "v", "s", &text);
         *ret = text_fmt(&f->a, "%s", text);
-    } else if (r > 0 && (strcmp(type, "u") == 0 || strcmp(type, "b") == 0)) {
-        r = sd_bus_message_read(reply, "v", *type == 'u' ? "u" : "b", &number);
+    } else if (r > 0 && strcmp(type, "u") == 0) {
+        r = sd_bus_message_read(reply, "v", "u", &number);
         *ret = text_fmt(&f->a, "%" PRIu32, number);
     } else {
         char hex[SD_ID128_STRING_MAX] = "";
@@ -129,7 +135,7 @@ int unit_show(struct fleet *f, const char *unit, const char *property, const cha
 
     *ret = "";
     if (r >= 0)
-        r = geteuid() == 0 ? unit_connect(QUERY_S, &bus) : sd_bus_open_system(&bus);
+        r = geteuid() == 0 ? connect_systemd(QUERY_S, &bus) : sd_bus_open_system(&bus);
     r = r < 0 ? r : get_property(bus, path, SYSTEMD ".Unit", property, &reply);
     /* sd-bus gives EBADR for a property that the interface does not have. */
     if (r == -EBADR || r == -ENOENT)
@@ -196,7 +202,7 @@ static int run_job(struct fleet *f, enum unit_job job, const char *unit, bool wa
     cleanup_message sd_bus_message *reply = NULL;
     cleanup_error sd_bus_error error = SD_BUS_ERROR_NULL;
     const char *path = "", *result = "done";
-    int r = unit_connect(timeout_s, &bus);
+    int r = connect_systemd(timeout_s, &bus);
 
     if (r >= 0)
         r = sd_bus_call_method(bus, MANAGER, jobs[job].method, &error, &reply, "ss",
@@ -238,7 +244,7 @@ static int call_manager(struct err *e, const char *method, const char *types, ..
     cleanup_bus sd_bus *bus = NULL;
     cleanup_error sd_bus_error error = SD_BUS_ERROR_NULL;
     va_list ap;
-    int r = unit_connect(UNIT_WAIT_S, &bus);
+    int r = connect_systemd(UNIT_WAIT_S, &bus);
 
     va_start(ap, types);
     r = r < 0 ? r : sd_bus_call_methodv(bus, MANAGER, method, &error, NULL, types, ap);
@@ -246,28 +252,11 @@ static int call_manager(struct err *e, const char *method, const char *types, ..
     return r < 0 ? failure(r, &error, UNIT_WAIT_S, e) : 0;
 }
 
-static bool shows(struct fleet *f, const char *unit, const char *property, const char *expected)
-{
-    const char *value;
-
-    return unit_show(f, unit, property, &value, NULL) == 0 && strcmp(value, expected) == 0;
-}
-
-/* A reload is a sixth of the work of a worker's join. It is left out there unless systemd has
- * cached the unit's old state, or asks for one. Until the next, multi-user.target has its old list
- * of units, which matters only if that target is started or isolated again. */
-static void note_change(struct fleet *f, const char *unit, const char *state)
-{
-    f->units_changed = f->units_changed || f->stage != STAGE_JOINING ||
-                       f->self.role != ROLE_WORKER || !shows(f, unit, "UnitFileState", state) ||
-                       !shows(f, unit, "NeedDaemonReload", "0");
-}
-
 int unit_enable(struct fleet *f, const char *unit, struct err *e)
 {
     const int r = call_manager(e, "EnableUnitFiles", "asbb", 1, full_name(f, unit), false, false);
 
-    note_change(f, unit, "enabled");
+    f->units_changed = true;
     return r < 0 ? err_wrap(e, r, "enable %s", unit) : unit_do(f, UNIT_START, unit, UNIT_WAIT_S, e);
 }
 
@@ -275,7 +264,7 @@ int unit_disable(struct fleet *f, const char *unit, struct err *e)
 {
     const int r = call_manager(e, "DisableUnitFiles", "asb", 1, full_name(f, unit), false);
 
-    note_change(f, unit, "disabled");
+    f->units_changed = true;
     return r < 0 ? err_wrap(e, r, "disable %s", unit) : unit_do(f, UNIT_STOP, unit, UNIT_WAIT_S, e);
 }
 

@@ -39,13 +39,12 @@ int unit_queue(struct fleet *f, enum unit_job job, const char *unit, struct err 
 /* Enables a unit and starts it, or disables it and stops it. They fail as unit_do does. */
 int unit_enable(struct fleet *f, const char *unit, struct err *e);
 int unit_disable(struct fleet *f, const char *unit, struct err *e);
-/* Does what `systemctl daemon-reload` does if either of them has made that necessary: systemd may
- * report the old state of such a unit until then. A reload is slow, so there is one for all of
- * them. */
+/* Does what `systemctl daemon-reload` does if either of them was called, because systemd reports
+ * the old state of such a unit until then. A reload is slow, so there is one for all of them. */
 int unit_reload(struct fleet *f, struct err *e);
 
 /* Gives a text, a 32-bit number or an id of a unit, such as ActiveState, MainPID or InvocationID,
- * as `systemctl show` prints it, or a boolean as 0 or 1. Any user but root asks through the system
+ * as `systemctl show` prints it. Any user but root asks through the system
  * bus. */
 int unit_show(struct fleet *f, const char *unit, const char *property, const char **ret,
               struct err *e);

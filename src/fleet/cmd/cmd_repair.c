@@ -59,7 +59,8 @@ const struct command command_repair = {
             "them, as after a purge or after dpkg has installed a package's version. It then "
             "enables and starts all of the fleet's services here. It also finishes a join that was "
             "interrupted after the machine was admitted.\n\n"
-            "Files that have the fleet's settings change only where they differ from 'stead config'. Put your own settings back "
+            "Files that have the fleet's settings change only where they differ from 'stead "
+            "config'. Put your own settings back "
             "first, above all those that name a directory.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,

@@ -270,7 +270,8 @@ static void observe_pod_subnet(struct fleet *f, struct facts *facts)
 
     if (fleet_read_file(f, SUBNET_ENV_PATH, &text, &e) == 0 &&
         subnet_env_parse(slice_str(text), &env, &e) == 0)
-        facts->pod_subnet = text_fmt(&f->a, "%s", cidr_text(&env.subnet[!env.subnet[0].ip.family], subnet));
+        facts->pod_subnet =
+            text_fmt(&f->a, "%s", cidr_text(&env.subnet[!env.subnet[0].ip.family], subnet));
 }
 
 struct json *report_last_backup(struct fleet *f)
