@@ -13,6 +13,9 @@
 #include "base/err.h"
 #include "net/ip.h"
 
+/* The suffix of a second such file, for a subnet that flanneld has taken from its saved state. */
+#define SUBNET_ENV_UNCONFIRMED ".unconfirmed"
+
 #define SUBNET_ENV_PATH         "/run/flannel/subnet.env"
 #define SUBNET_ENV_MAX          8192 /* Bytes of a file. Real ones have less than 300. */
 #define SUBNET_ENV_NETWORKS_MAX 8    /* Of one family. Only Kubernetes ever had more than one. */

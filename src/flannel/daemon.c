@@ -96,6 +96,9 @@ static void on_stop(void *ctx, int number)
 
 static void on_changes(void *ctx, const struct prefix_change *changes, size_t n, bool more)
 {
+    struct host *h = ctx;
+
+    container_of(h, struct daemon, host)->saved.is_current = false;
     if (!more)
         wake(ctx, false);
 }
@@ -240,6 +243,8 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
     for (enum family f = V4; r == 0 && f < FAMILIES; f++)
         if (previous[f].ip.family)
             d->former_device[f] = kernel_find_device(d->host.fd, &previous[f].ip);
+    if (r == 0 && o->state_dir)
+        saved_load(&d->saved, o, previous);
     if (r == 0)
         r = holder_init(&d->holder, &d->host, previous, e);
     if (r == 0 && (o->healthz_port || slice_str(o->metrics_socket).n))
@@ -252,6 +257,7 @@ static void daemon_deinit(struct daemon *d)
     if (d->server)
         io_server_free(d->server);
     holder_deinit(&d->holder);
+    saved_release(&d->saved);
     entries_deinit(&d->present);
     arena_deinit(&d->config_arena);
     free(d->config);

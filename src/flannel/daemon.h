@@ -12,6 +12,7 @@
 #include "etcd-client/cache/prefix_cache.h"
 #include "flannel/firewall.h"
 #include "flannel/holder.h"
+#include "flannel/saved.h"
 #include "io/daemon.h"
 #include "io/server.h"
 
@@ -26,6 +27,7 @@ enum part {
     PART_RULES,
     PART_FILE,
     PART_UPLINK_FILE,
+    PART_STATE,
     PARTS
 };
 
@@ -35,6 +37,7 @@ struct daemon {
     struct holder holder;
     struct uplink_history uplinks;
     struct firewall firewall;
+    struct saved saved;
     struct prefix_cache *cache;
 
     const struct backend *backend; /* NULL until there is a configuration. */

@@ -242,6 +242,17 @@ int holder_init(struct holder *k, struct host *h, const struct cidr previous[sta
     return r;
 }
 
+void holder_resume(struct holder *k, const struct key_entry *entry)
+{
+    char name[LEASE_NAME_MAX];
+
+    assert(!k->stored);
+    k->stored = key_entry_new(key_entry_key(entry), key_entry_value(entry));
+    memcpy(k->host->self.subnet, k->tenure.subnet, sizeof(k->tenure.subnet));
+    log_warn(FLANNELD, "using the saved lease until etcd responds",
+             LOG_STR("subnet", lease_name(k->tenure.subnet, name)));
+}
+
 void holder_stop(struct holder *k)
 {
     k->stopped = true;

@@ -49,6 +49,9 @@ int holder_init(struct holder *k, struct host *h, const struct cidr previous[sta
  * do not exist, so a lease that is held keeps its value and no other is taken. */
 int holder_advance(struct holder *k, const struct table *t, int64_t revision, bool prepared,
                    struct err *e);
+/* Lets the host use the previous subnets before etcd has been read. entry is their lease as it was
+ * last seen, and is copied. holder_advance gives them up if another host has them. */
+void holder_resume(struct holder *k, const struct key_entry *entry);
 /* The lease stays in etcd. Call holder_deinit once the loop has ended. */
 void holder_stop(struct holder *k);
 void holder_deinit(struct holder *k);

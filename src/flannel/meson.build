@@ -1,7 +1,7 @@
 # Sources of flanneld, which is made in bin/. The CNI plugin is in src/rkt/net/plugins.
 flannel_deps = [dep_etcd_client, dep_net, dep_template_regex]
 lib_flannel = static_library('flannel_core', 'backend.c', 'model/choose.c', 'model/command.c', 'daemon.c', 'entries.c', 'extension.c',
-  'firewall.c', 'holder.c', 'kernel.c', 'model/lease.c', 'model/network.c', 'options.c', 'reconcile.c', 'routed.c', 'status.c',
+  'firewall.c', 'holder.c', 'kernel.c', 'model/lease.c', 'model/network.c', 'options.c', 'reconcile.c', 'routed.c', 'saved.c', 'status.c',
   'subnet_file.c', 'model/table.c', 'udp.c', 'uplink.c', 'uplink_history.c', 'vxlan.c', 'wireguard.c', 'wireguard_msg.c',
   include_directories: inc, dependencies: flannel_deps)
 dep_flannel = declare_dependency(link_with: lib_flannel, dependencies: flannel_deps)

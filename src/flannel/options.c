@@ -29,6 +29,7 @@ static const struct opt rows[] = {
     OPT_STR("public-ip", O, public_ip_text[V4], .arg = "IP", .help = "IPv4 address at which other hosts reach this one, if not the interface's"),
     OPT_STR("public-ipv6", O, public_ip_text[V6], .arg = "IP", .help = "The same for IPv6"),
     OPT_STR("subnet-file", O, subnet_file, .def = SUBNET_ENV_PATH, .arg = "FILE", .help = "Where the host's subnet and MTU are written"),
+    OPT_STR("state-dir", O, state_dir, .arg = "DIR", .help = "Save the configuration and the leases here, and start from them while etcd is unreachable"),
     OPT_DURATION("subnet-lease-ttl", O, ttl_ns, .def = "24h", .min = 0, .max = TTL_MAX_NS, .help = "How long the lease outlives the host; 0 makes it a reservation"),
     OPT_U64("subnet-lease-renew-margin", O, renew_margin_min, .def = "60", .min = 1, .max = 1439, .unit = "minutes", .help = "How long before its end the lease is renewed"),
     OPT_BOOL("ip-masq", O, ip_masq, .help = "Masquerade traffic that leaves the network"),
@@ -110,6 +111,8 @@ static int check(struct options *o, struct err *e)
         return err_set(e, ERR_USAGE, "--etcd-endpoints and --subnet-file must not be empty");
     if (o->ttl_ns % NS_PER_S)
         return err_set(e, ERR_USAGE, "--subnet-lease-ttl must be whole seconds");
+    if (!or_null(o->state_dir))
+        free(take_ptr(&o->state_dir));
     derive_keys(o);
     o->resync_s = MAX(o->resync_s, (uint64_t)1);
     o->client = (struct client_conf){.endpoints = (const char *const *)o->endpoints,

@@ -15,6 +15,7 @@ struct options {
     char **ifaces, **iface_regexes;
     char *iface_can_reach, *public_ip_text[FAMILIES];
     char *subnet_file;
+    char *state_dir; /* NULL if nothing is saved. */
     uint64_t renew_margin_min, ttl_ns, resync_s;
     bool ip_masq, no_random_ports, forward_rules, blackhole, checksum_offload;
     char *healthz_ip, *metrics_socket;

@@ -167,6 +167,11 @@ static int prepare_host(struct daemon *d, struct err *e)
                    LOG_STR("public_ip", ip_text(&ip, text)));
         h->self.public_ip[f] = ip;
     }
+    /* Peers that cannot read etcd go on sending to the MAC address that they know. */
+    for (enum family f = V4; f < FAMILIES; f++)
+        if (saved_is_of(&d->saved, h) && network_has(&h->network, f) &&
+            d->backend->data == DATA_VTEP && d->saved.lease.data[f].kind == DATA_VTEP)
+            h->self.data[f] = d->saved.lease.data[f];
     r = set_mtu(h, d->backend, e);
     if (r == 0 && d->backend->prepare)
         r = d->backend->prepare(h, e);
@@ -312,7 +317,8 @@ static int install(struct daemon *d, const struct table *t, bool check, struct e
     /* Once the former network is cleared, its addresses are free for another flanneld. */
     if (r == 0 && !d->problem[PART_ROUTES])
         memset(d->former, 0, sizeof(d->former));
-    r = report(d, PART_FILE, subnet_file_sync(h, &d->file_text, e), e);
+    r = report(d, PART_FILE,
+               subnet_file_sync(h, h->options->subnet_file, h->self.subnet, &d->file_text, e), e);
     d->ready = r == 0;
     if (d->ready)
         report(d, PART_UPLINK_FILE, uplink_history_save(&d->uplinks, h->options, e), e);
@@ -328,27 +334,53 @@ static void withdraw(struct daemon *d)
     d->ready = false;
 }
 
+static int resume(struct daemon *d, struct err *e)
+{
+    const int r = saved_mark_unconfirmed(&d->saved, &d->host, e);
+
+    if (r == 0)
+        holder_resume(&d->holder, d->saved.own);
+    return r;
+}
+
+/* A new subnet is saved at once. The changes of peers share one write at the next check. */
+static void save(struct daemon *d, const struct table *t, bool check)
+{
+    struct err e = {0};
+
+    if (check || d->saved.own || !subnets_eq(d->saved.written, d->host.self.subnet))
+        report(d, PART_STATE, saved_sync(&d->saved, &d->host, t, key_entry_value(d->config), &e),
+               &e);
+    saved_release(&d->saved);
+}
+
 static int follow_leases(struct daemon *d, const struct key_tree *keys, bool check, struct err *e)
 {
+    const bool current = prefix_cache_state(d->cache) == PREFIX_CACHE_CURRENT;
     struct table t;
     int r = 0;
 
     table_init(&t, &d->host.network, keys, slice_str(d->host.options->subnets));
-    if (prefix_cache_state(d->cache) == PREFIX_CACHE_CURRENT)
+    if (current)
         r = report(d, PART_LEASE,
                    holder_advance(&d->holder, &t, prefix_cache_revision(d->cache), d->prepared, e),
                    e);
+    else if (keys == &d->saved.keys && !holds_subnet(&d->host) && saved_is_of(&d->saved, &d->host))
+        r = resume(d, e);
     if (!holds_subnet(&d->host))
         withdraw(d);
     else if (r == 0 && d->prepared)
         r = install(d, &t, check, e);
+    if (current && d->host.options->state_dir)
+        save(d, &t, check);
     table_deinit(&t);
     return r;
 }
 
 int daemon_reconcile(struct daemon *d, struct err *e)
 {
-    const struct key_tree *keys = prefix_cache_keys(d->cache);
+    const struct key_tree *fallback = d->etcd_failure.code && d->saved.own ? &d->saved.keys : NULL;
+    const struct key_tree *keys = prefix_cache_keys(d->cache) ?: fallback;
     int r = keys ? follow_config(d, keys, e) : 0;
 
     if (r < 0 || !keys || !d->backend)

@@ -20,16 +20,16 @@ void subnet_file_read(const char *path, struct cidr ret_network[static FAMILIES]
     }
 }
 
-int subnet_file_sync(const struct host *h, char **written, struct err *e)
+int subnet_file_sync(const struct host *h, const char *path,
+                     const struct cidr subnet[static FAMILIES], char **written, struct err *e)
 {
-    const char *path = h->options->subnet_file;
     cleanup_buf struct buf wanted = {.max = SUBNET_ENV_MAX};
     struct subnet_env env = {.mtu = h->mtu, .ip_masq = h->options->ip_masq};
 
     for (enum family f = V4; f < FAMILIES; f++) {
         env.networks[f][0] = h->network.pool[f].network;
         env.nnetworks[f] = network_has(&h->network, f);
-        env.subnet[f] = h->self.subnet[f];
+        env.subnet[f] = subnet[f];
     }
     int r = subnet_env_format(&env, &wanted);
     if (r == 0 && *written && slice_eq_str(buf_slice(&wanted), *written) && access(path, F_OK) == 0)

@@ -55,9 +55,10 @@ static int make_key_file(const char *path, uint8_t ret[static LEASE_KEY_LEN])
     return r;
 }
 
-static int load_keys(struct wireguard *w, struct err *e)
+static int load_keys(struct wireguard *w, const char *state_dir, struct err *e)
 {
-    const char *given = getenv("WIREGUARD_KEY_FILE"), *path = given && *given ? given : KEY_FILE;
+    cleanup_free char *usual = state_dir ? xasprintf("%s/wgkey", state_dir) : xstrdup(KEY_FILE);
+    const char *given = getenv("WIREGUARD_KEY_FILE"), *path = given && *given ? given : usual;
     cleanup_buf struct buf text = {.max = KEY_FILE_MAX};
     size_t n = LEASE_KEY_LEN;
     int r = file_read(AT_FDCWD, path, &text);
@@ -104,7 +105,7 @@ static int start(struct host *h, struct err *e)
         return err_set(e, ERR_CONFIG, "Backend: PSK must be 32 bytes in base64");
     if (!conf->listen_port || !conf->listen_port_v6)
         return err_set(e, ERR_CONFIG, "Backend: ListenPort and ListenPortV6 must not be 0");
-    return load_keys(w, e);
+    return load_keys(w, h->options->state_dir, e);
 }
 
 static void on_family(void *ctx, const struct nlmsghdr *h)

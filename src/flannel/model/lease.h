@@ -43,6 +43,12 @@ struct lease {
     struct lease_data data[FAMILIES];
 };
 
+static inline bool subnets_eq(const struct cidr a[static FAMILIES],
+                              const struct cidr b[static FAMILIES])
+{
+    return cidr_eq(&a[V4], &b[V4]) && cidr_eq(&a[V6], &b[V6]);
+}
+
 /* Reads the last part of a key into ret. Returns 0, or -EINVAL, also for a subnet with host bits
  * and for any spelling but the one that lease_name gives. */
 int lease_parse_name(struct slice name, struct cidr ret[static FAMILIES]);
