@@ -15,8 +15,9 @@ struct tcp_proxy {
     uv_tcp_t listener;
     struct list pairs;
     size_t npairs, pairs_max;
-    size_t next;                                       /* endpoint whose turn it is */
-    uint64_t passed_until_ns[TCP_PROXY_ENDPOINTS_MAX]; /* 0: it was reached last time */
+    size_t next;                              /* endpoint whose turn it is */
+    uint8_t penalty[TCP_PROXY_ENDPOINTS_MAX]; /* of the last attempt */
+    uint64_t penalty_until_ns[TCP_PROXY_ENDPOINTS_MAX];
     uint8_t in[READ_BYTES];
 };
 
@@ -42,7 +43,8 @@ struct pair {
     unsigned holds; /* handles not yet closed, and a check under way */
     bool closing, server_open;
     /* Until it is connected. */
-    uint64_t tried; /* a bit for each endpoint */
+    uint64_t tried;    /* a bit for each endpoint */
+    uint64_t deferred; /* Likewise. An endpoint is left for a better one only once. */
     size_t endpoint;
     struct lookup *lookup;
     struct addrinfo *addresses, *address; /* of the endpoint; the next to try */
@@ -177,14 +179,17 @@ static void on_attempt_closed(uv_handle_t *h)
 {
     struct pair *c = ((struct side *)h->data)->pair;
 
-    if (!c->closing)
+    if (!c->closing && c->failure)
         try_address(c);
+    else if (!c->closing)
+        try_endpoint(c);
     release(c);
 }
 
+/* With the code 0 the endpoint works, but another may be better. */
 static void attempt_failed(struct pair *c, int code)
 {
-    c->failure = uv_strerror(code);
+    c->failure = code ? uv_strerror(code) : NULL;
     c->server_open = false;
     uv_timer_stop(&c->timer);
     uv_close((uv_handle_t *)&c->server.tcp, on_attempt_closed);
@@ -195,17 +200,58 @@ static void on_dial_timeout(uv_timer_t *t)
     attempt_failed(t->data, UV_ETIMEDOUT);
 }
 
-void tcp_proxy_checked(struct tcp_proxy_check *check, bool passed)
+static uint8_t penalty_of(const struct tcp_proxy *p, size_t at)
+{
+    return p->penalty_until_ns[at] > uv_now(p->loop) * NS_PER_MS ? p->penalty[at] : 0;
+}
+
+static void set_penalty(struct tcp_proxy *p, size_t at, uint8_t penalty)
+{
+    p->penalty[at] = penalty;
+    p->penalty_until_ns[at] = uv_now(p->loop) * NS_PER_MS + p->conf->retry_ns;
+}
+
+/* Finds the endpoint with the lowest penalty that c has not tried, and of several the next in turn.
+ */
+static bool find_best(const struct pair *c, size_t *ret)
+{
+    const struct tcp_proxy *p = c->proxy;
+    bool found = false;
+
+    for (size_t i = 0; i < p->conf->nendpoints; i++) {
+        const size_t at = (p->next + i) % p->conf->nendpoints;
+        if (c->tried >> at & 1 || (found && penalty_of(p, at) >= penalty_of(p, *ret)))
+            continue;
+        *ret = at;
+        found = true;
+    }
+    return found;
+}
+
+static void use_or_defer(struct pair *c, uint8_t penalty)
+{
+    const uint64_t bit = 1ULL << c->endpoint;
+    size_t other = 0;
+
+    set_penalty(c->proxy, c->endpoint, penalty);
+    if (!(c->deferred & bit) && find_best(c, &other) && penalty_of(c->proxy, other) < penalty) {
+        c->deferred |= bit;
+        c->tried &= ~bit;
+        attempt_failed(c, 0);
+        return;
+    }
+    start_reading(&c->client);
+    start_reading(&c->server);
+}
+
+void tcp_proxy_checked(struct tcp_proxy_check *check, uint8_t penalty)
 {
     struct pair *c = container_of(check, struct pair, check);
 
-    if (!c->closing && passed) {
-        c->proxy->passed_until_ns[c->endpoint] = 0;
-        start_reading(&c->client);
-        start_reading(&c->server);
-    } else if (!c->closing) {
+    if (!c->closing && penalty == TCP_PROXY_UNUSABLE)
         attempt_failed(c, UV_EPROTO);
-    }
+    else if (!c->closing)
+        use_or_defer(c, penalty);
     release(c);
 }
 
@@ -225,7 +271,7 @@ static void on_connected(uv_connect_t *req, int status)
     if (conf->check)
         conf->check(conf->check_ctx, c->check.to.host, &c->check);
     else
-        tcp_proxy_checked(&c->check, true);
+        tcp_proxy_checked(&c->check, 0);
 }
 
 static void endpoint_failed(struct pair *c)
@@ -233,10 +279,10 @@ static void endpoint_failed(struct pair *c)
     struct tcp_proxy *p = c->proxy;
     const struct tcp_address *a = &p->conf->endpoints[c->endpoint];
 
-    if (!p->passed_until_ns[c->endpoint])
+    if (p->penalty[c->endpoint] != TCP_PROXY_UNUSABLE)
         log_warn("tcpproxy", "an endpoint cannot be reached", LOG_STR("host", a->host),
                  LOG_U64("port", a->port), LOG_STR("error", c->failure));
-    p->passed_until_ns[c->endpoint] = uv_now(p->loop) * NS_PER_MS + p->conf->retry_ns;
+    set_penalty(p, c->endpoint, TCP_PROXY_UNUSABLE);
     try_endpoint(c);
 }
 
@@ -268,30 +314,14 @@ static void on_looked_up(void *ctx, struct addrinfo *found, const char *error)
     try_address(c);
 }
 
-/* The next in turn that c has not tried, if possible one that is not passed over. */
-static bool choose_endpoint(struct pair *c)
-{
-    struct tcp_proxy *p = c->proxy;
-    size_t n = p->conf->nendpoints;
-
-    for (size_t i = 0; i < 2 * n; i++) {
-        size_t at = (p->next + i) % n;
-        if (c->tried >> at & 1 || (i < n && p->passed_until_ns[at] > uv_now(p->loop) * NS_PER_MS))
-            continue;
-        c->tried |= 1ULL << at;
-        c->endpoint = at;
-        p->next = at + 1;
-        return true;
-    }
-    return false;
-}
-
 static void try_endpoint(struct pair *c)
 {
-    if (!choose_endpoint(c)) {
+    if (!find_best(c, &c->endpoint)) {
         pair_close(c);
         return;
     }
+    c->tried |= 1ULL << c->endpoint;
+    c->proxy->next = c->endpoint + 1;
     const struct tcp_address *a = &c->proxy->conf->endpoints[c->endpoint];
     c->check.to = *a;
     c->lookup = lookup_start(c->proxy->loop, a->host, a->port, on_looked_up, c);

@@ -41,8 +41,11 @@ struct tcp_proxy;
  * connections. From here on the process ignores SIGPIPE. *ret is set also after a failure. */
 int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct tcp_proxy **ret,
                     struct err *e);
-/* Ends a check, on the loop's thread. An endpoint that has failed it counts as unreachable. */
-void tcp_proxy_checked(struct tcp_proxy_check *check, bool passed);
+/* Ends a check, on the loop's thread. A healthy endpoint has the penalty 0. One with a higher
+ * penalty gets the connection only if no other has a lower one, and with TCP_PROXY_UNUSABLE it
+ * counts as unreachable. A penalty is remembered for retry_ns. */
+void tcp_proxy_checked(struct tcp_proxy_check *check, uint8_t penalty);
+#define TCP_PROXY_UNUSABLE UINT8_MAX
 /* Closes the listener and all connections; free it once the loop has run dry. */
 void tcp_proxy_stop(struct tcp_proxy *p);
 void tcp_proxy_free(struct tcp_proxy *p);

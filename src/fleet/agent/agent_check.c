@@ -10,6 +10,15 @@
 #include "fleet/cert.h"
 #include "fleet/client/etcd.h"
 #include "fleet/identity.h"
+#include "wire/pb/status_disk.h"
+
+/* These are the proxy's penalties. A member with a full disk still serves reads and watches. */
+enum condition { HEALTHY, NO_STATUS, DISK_FULL, NO_LEADER };
+static const char *const condition_texts[] = {
+    [NO_STATUS] = "it does not tell its status",
+    [DISK_FULL] = "its disk is full",
+    [NO_LEADER] = "it has no leader",
+};
 
 /* Each address that a server has had since the agent's start has one, so none delays another. */
 struct prober {
@@ -20,6 +29,7 @@ struct prober {
     struct list probed, waiting; /* of struct waiter; a probe runs while the first is not empty */
     struct err failure;
     int logged_code;
+    enum condition condition, logged_condition;
 };
 
 struct waiter {
@@ -34,16 +44,28 @@ static bool has_current_certificate(struct fleet *f)
     return v.not_before_s <= fleet_now_s() && v.not_after_s > fleet_now_s();
 }
 
+static enum condition condition_of(const Etcdserverpb__StatusResponse *status)
+{
+    if (!status)
+        return NO_STATUS;
+    if (!status->leader)
+        return NO_LEADER;
+    return status_disk_is_full(&status->base) ? DISK_FULL : HEALTHY;
+}
+
 /* An agent without a certificate cannot ask. It has to let connections pass, because vault needs
  * etcd in order to issue the next one. */
 static enum pool_next probe(struct pool_job *work)
 {
     struct prober *p = container_of(work, struct prober, work);
     cleanup_fleet struct fleet f;
+    cleanup_response Etcdserverpb__StatusResponse *status = NULL;
     struct err e = {0};
 
     fleet_init(&f);
-    const int r = has_current_certificate(&f) ? etcd_is_second(&f, p->address, &e) : 0;
+    const bool can_ask = has_current_certificate(&f);
+    const int r = can_ask ? etcd_examine(&f, p->address, &status, &e) : 0;
+    p->condition = can_ask && r == 0 ? condition_of(status) : HEALTHY;
     p->failure.code = 0;
     if (r != 0)
         err_say(&p->failure, r < 0 ? r : ERR_CONFIG, "%s", r < 0 ? e.msg : SECOND_ETCD);
@@ -66,9 +88,13 @@ static void probe_done(struct pool_job *work)
         log_warn("agent", "a server gets no clients of etcd", LOG_STR("address", p->address),
                  LOG_STR("error", p->failure.msg));
     p->logged_code = p->failure.code;
+    if (p->condition != HEALTHY && p->condition != p->logged_condition)
+        log_warn("agent", "a server gets clients of etcd only if no other is better",
+                 LOG_STR("address", p->address), LOG_STR("reason", condition_texts[p->condition]));
+    p->logged_condition = p->condition;
     list_for_each (it, &p->probed) {
         cleanup_free struct waiter *w = container_of(it, struct waiter, node);
-        tcp_proxy_checked(w->check, p->failure.code == 0);
+        tcp_proxy_checked(w->check, p->failure.code ? TCP_PROXY_UNUSABLE : (uint8_t)p->condition);
     }
     list_init(&p->probed);
     start_if_idle(p);
@@ -100,7 +126,7 @@ void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *
     struct prober *p = prober_for(agent, address);
 
     if (!p) {
-        tcp_proxy_checked(check, false);
+        tcp_proxy_checked(check, TCP_PROXY_UNUSABLE);
         return;
     }
     struct waiter *w = xmalloc(sizeof *w);
