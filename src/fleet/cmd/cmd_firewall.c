@@ -1,0 +1,299 @@
+#include "base/clock.h"
+#include "base/process.h"
+#include "fleet/client/etcd.h"
+#include "fleet/client/unit.h"
+#include "fleet/cmd/command.h"
+#include "fleet/firewall/script.h"
+#include "fleet/service.h"
+
+#define FLANNEL_STATE    "/var/lib/stead-flannel/state.json"
+#define LISTENERS_PREFIX "vulcand/listeners/"
+#define RULESET_MAX      (64u << 20) /* kube-proxy has some kilobytes of rules for each service. */
+#define LIST_TIMEOUT_NS  (60 * NS_PER_S)
+
+enum kind { NFTABLES, UFW, FIREWALLD, KINDS };
+static const char *const kind_names[] = {"nftables", "ufw", "firewalld", "active", NULL};
+static int (*const writers[KINDS])(const struct firewall_script *, struct err *) = {
+    firewall_script_nftables, firewall_script_ufw, firewall_script_firewalld};
+
+struct options {
+    char *role, *pod_network;
+    char **from, **clients, **services, **backends, **listeners;
+    int kind;
+    bool apply, remove;
+};
+
+/* clang-format off */
+static const struct opt table[] = {
+    OPT_BOOL("apply", struct options, apply, .help = "run the commands instead of printing them"),
+    OPT_BOOL("remove", struct options, remove, .help = "take stead's rules out again"),
+    OPT_ENUM("for", struct options, kind, .choices = kind_names, .def = "active", .help = "which firewall gets the rules"),
+    OPT_LIST("from", struct options, from, .arg = "CIDR,...", .help = "the networks of the fleet's machines, also of future ones (default: anywhere)"),
+    OPT_LIST("clients", struct options, clients, .arg = "CIDR,...", .help = "with --from, further networks that may use the agent, etcd, vault, DNS and Kubernetes' API"),
+    OPT_STR("role", struct options, role, .arg = "ROLE", .help = "worker or server, for a machine that is in no fleet yet"),
+    OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "some of flannel, skydns, vulcand, locksmith and kubernetes, or none (default: the fleet's, or all but kubernetes)"),
+    OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR,...", .help = "the addresses of pods (default: the fleet's, or " DEFAULT_POD_NETWORK ")"),
+    OPT_LIST("flannel-backend", struct options, backends, .arg = "TYPE,...", .help = "some of vxlan, wireguard, host-gw, ipip and udp (default: the fleet's, or vxlan)"),
+    OPT_LIST("listeners", struct options, listeners, .arg = "PORT,...", .help = "the load balancer's public ports, or none (default: 8181 and the fleet's listeners)"),
+    OPT_END,
+};
+/* clang-format on */
+
+static bool is_none(char *const *list)
+{
+    return list && list[0] && !list[1] && strcmp(list[0], "none") == 0;
+}
+
+static int choose_role(struct fleet *f, const struct options *o, enum role *ret, struct err *e)
+{
+    *ret = f->self.role;
+    if (o->role && role_parse(o->role, ret, e) < 0)
+        return err_say(e, ERR_USAGE, "--role is worker or server");
+    if (!o->role && f->stage == STAGE_NONE)
+        return err_say(e, ERR_USAGE,
+                       "this machine is in no fleet yet: give --role worker or --role server");
+    if (f->stage != STAGE_NONE && *ret != f->self.role)
+        return err_say(e, ERR_USAGE, "this machine is a %s: leave out --role",
+                       role_names[f->self.role]);
+    return 0;
+}
+
+static int choose_services(struct fleet *f, char *const *given, struct err *e)
+{
+    if (!given && f->stage != STAGE_NONE)
+        return 0;
+    struct json *chosen = f->roster.settings.services = json_arr(&f->a);
+    for (const struct service *s = services; !given && s->name; s++)
+        json_add(chosen, json_cstr(&f->a, s->name));
+    for (char *const *name = is_none(given) ? NULL : given; name && *name; name++) {
+        const struct service *s = service_find(*name);
+        if (s ? !s->optional || s->kubernetes : strcmp(*name, "kubernetes") != 0)
+            return err_say(e, ERR_USAGE, "--services: '%s' is no optional service", *name);
+        json_add(chosen, json_cstr(&f->a, *name));
+    }
+    return 0;
+}
+
+static int choose_sources(struct fleet *f, const struct options *o, struct firewall_needs *n,
+                          struct err *e)
+{
+    int r = o->clients && !o->from ? err_say(e, ERR_USAGE, "--clients needs --from") : 0;
+
+    for (char **text = o->from; r == 0 && text && *text; text++)
+        r = firewall_add_networks(&n->machines, *text, e);
+    for (char **text = o->clients; r == 0 && text && *text; text++)
+        r = firewall_add_networks(&n->clients, *text, e);
+    if (r < 0 || !o->from)
+        return r;
+    for (size_t i = 0; i < f->roster.n; i++) {
+        const struct machine *m = &f->roster.machines[i];
+        bool covered = false;
+        for (char **text = o->from; *text; text++)
+            covered |= cidr_matches(slice_str(*text), m->address);
+        if (!covered)
+            return err_say(e, ERR_USAGE, "--from leaves out %s at %s", m->name, m->address);
+    }
+    return n->machines.n ? 0 : err_say(e, ERR_USAGE, "--from is empty");
+}
+
+static int add_backend(struct fleet *f, struct firewall_needs *n, const char *type, struct err *e)
+{
+    struct json *config = json_obj(&f->a);
+
+    json_set_cstr(config, "Backend", text_object(&f->a, "Type", type, NULL));
+    return firewall_add_backend(&f->a, n, config, e);
+}
+
+/* flanneld's copy of its configuration can be read on a worker, and while etcd is blocked. */
+static int choose_flannel(struct fleet *f, const struct options *o, struct firewall_needs *n,
+                          struct err *e)
+{
+    const char *usual = f->stage == STAGE_NONE ? DEFAULT_POD_NETWORK : n->settings->pod_network,
+               *text = "";
+    struct json *state = NULL, *config = NULL;
+
+    if (!settings_have_service(n->settings, "flannel"))
+        return o->backends || o->pod_network
+                   ? err_say(e, ERR_USAGE, "--flannel-backend and --pod-network need flannel")
+                   : 0;
+    int r = firewall_add_networks(&n->pods, o->pod_network ?: usual, e);
+    for (char **type = o->backends; r == 0 && type && *type; type++)
+        r = add_backend(f, n, *type, e);
+    if (r < 0 || o->backends)
+        return r;
+    if (f->stage != STAGE_MEMBER)
+        return add_backend(f, n, "vxlan", e);
+    r = fleet_read_file(f, FLANNEL_STATE, &text, e)
+            ?: json_parse_object(&f->a, slice_str(text), &state, e);
+    r = r ?: json_parse_object(&f->a, json_get_str(state, "config"), &config, e);
+    r = r ?: firewall_add_backend(&f->a, n, config, e);
+    return r < 0 ? err_wrap(e, ERR_CONFIG, "give --flannel-backend, because the fleet's is unknown")
+                 : 0;
+}
+
+static int choose_listeners(struct fleet *f, char *const *given, struct firewall_needs *n,
+                            struct err *e)
+{
+    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
+    struct kv *kv = NULL;
+
+    if (n->role != ROLE_SERVER || !settings_have_service(n->settings, "vulcand"))
+        return given ? err_say(e, ERR_USAGE, "--listeners is for a server with vulcand") : 0;
+    int r = given ? 0 : firewall_add_port(&n->listeners, "8181", e);
+    for (char *const *port = is_none(given) ? NULL : given; r == 0 && port && *port; port++)
+        r = firewall_add_port(&n->listeners, *port, e);
+    if (given || f->stage != STAGE_MEMBER)
+        return r;
+    r = r ?: etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(LISTENERS_PREFIX), &keys, e);
+    key_tree_for_prefix (entry, &keys, SLICE_LIT(LISTENERS_PREFIX)) {
+        struct json *listener = NULL;
+        r = r ?: json_parse_object(&f->a, key_entry_value(entry), &listener, e);
+        r = r ?: firewall_add_listener(&f->a, n, listener, e);
+    }
+    return r < 0 ? err_wrap(e, ERR_CONFIG, "give --listeners, because the fleet's cannot be read")
+                 : 0;
+}
+
+static int choose_rules(struct fleet *f, const struct options *o, const struct firewall_rule **ret,
+                        struct err *e)
+{
+    struct firewall_needs n = {.settings = &f->roster.settings};
+
+    if (o->remove && (o->role || o->pod_network || o->from || o->clients || o->services ||
+                      o->backends || o->listeners))
+        return err_say(e, ERR_USAGE, "--remove takes only --apply and --for");
+    if (o->remove)
+        return 0;
+    int r = fleet_load(f, e) ?: choose_role(f, o, &n.role, e) ?: choose_services(f, o->services, e);
+    r = r ?: choose_sources(f, o, &n, e) ?: choose_flannel(f, o, &n, e);
+    r = r ?: firewall_check_families(&n, e) ?: choose_listeners(f, o->listeners, &n, e);
+    if (r == 0)
+        *ret = firewall_rules(&f->a, &n);
+    return r;
+}
+
+static bool has_line(struct fleet *f, const char *path, const char *start)
+{
+    const char *text = "";
+
+    return fleet_read_file(f, path, &text, NULL) == 0 &&
+           strstr(text_fmt(&f->a, "\n%s", text), text_fmt(&f->a, "\n%s", start));
+}
+
+/* A machine without nft has no chains that were made with it. */
+static int survey(struct fleet *f, struct firewall_survey *ret, struct err *e)
+{
+    const struct process_conf nft = {
+        (const char *const[]){"nft", "--json", "--terse", "list", "ruleset", NULL},
+        .output = PROCESS_CAPTURE_STDOUT};
+    cleanup_buf struct buf out = {.max = RULESET_MAX};
+    struct process_result result;
+    const int r = process_run(&nft, &(struct process_limits){LIST_TIMEOUT_NS}, &out, &result, e);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    if (result.status || result.truncated)
+        return err_say(e, ERR_CONFIG, "'nft list ruleset' has failed");
+    return firewall_survey(&f->a, buf_slice(&out), ret, e);
+}
+
+/* A packet has to pass every firewall, so all that are active get the rules. */
+static int choose_kinds(struct fleet *f, int kind, bool ret[static KINDS],
+                        const struct firewall_chain **ret_chains, struct err *e)
+{
+    struct firewall_survey found = {0};
+
+    if (kind == UFW || kind == FIREWALLD) {
+        ret[kind] = true;
+        return 0;
+    }
+    const int r = survey(f, &found, e) ?: unit_is_running(f, "firewalld", e);
+    if (r < 0)
+        return r;
+    *ret_chains = found.chains;
+    ret[NFTABLES] = found.chains != NULL;
+    if (kind == NFTABLES)
+        return found.chains ? 0
+                            : err_say(e, ERR_CONFIG,
+                                      "no input or forward chain of nftables drops by default: "
+                                      "load your ruleset first");
+    ret[FIREWALLD] = r > 0;
+    ret[UFW] = has_line(f, "/etc/ufw/ufw.conf", "ENABLED=yes");
+    if (found.iptables_drops && !ret[UFW] && !ret[FIREWALLD])
+        return err_say(e, ERR_CONFIG,
+                       "iptables drops packets, and stead cannot add rules to it; '--for ufw' "
+                       "prints what to open");
+    if (!ret[NFTABLES] && !ret[UFW] && !ret[FIREWALLD])
+        return err_say(e, ERR_CONFIG,
+                       "found neither ufw, firewalld nor a chain of nftables that drops by "
+                       "default; --for names a firewall that is still off");
+    return 0;
+}
+
+static int apply(const char *script, struct err *e)
+{
+    const struct process_conf sh = {(const char *const[]){"sh", NULL}, .input = slice_str(script),
+                                    .output = PROCESS_OUTPUT_TO_STDERR};
+    struct process_result result;
+    const int r = process_run(&sh, &(struct process_limits){PROCESS_NO_TIMEOUT}, NULL, &result, e);
+
+    if (r == 0 && result.status)
+        return err_say(e, ERR_CONFIG, "a command has failed, so the rules may be incomplete");
+    return r;
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct firewall_script s = {&f->a};
+    cleanup_free char *script = NULL;
+    const char *names = "";
+    bool chosen[KINDS] = {0};
+    size_t size = 0;
+
+    /* After su and under cron, root's PATH lacks the directory of nft and ufw. */
+    setenv("PATH", text_fmt(&f->a, "%s:/usr/sbin", getenv("PATH") ?: "/usr/bin"), 1);
+    int r = choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &s.chains, e);
+    if (r < 0)
+        return r;
+    if (!(s.out = open_memstream(&script, &size)))
+        return err_set(e, -errno, "write the commands");
+    fprintf(s.out, "#!/bin/sh\nset -e\n");
+    for (size_t i = 0; r == 0 && i < KINDS; i++) {
+        if (!chosen[i])
+            continue;
+        names = text_join(&f->a, names, " and ", kind_names[i]);
+        r = writers[i](&s, e);
+    }
+    if (fclose(s.out) != 0)
+        return err_set(e, -errno, "write the commands");
+    if (r < 0 || (o->apply && (r = apply(script, e)) < 0))
+        return r;
+    if (o->apply)
+        printf("The fleet's rules are %s %s.\n", o->remove ? "removed from" : "in", names);
+    else
+        printf("%s", script);
+    if (s.rules && f->stage == STAGE_NONE)
+        fprintf(stderr, "Type this again once the machine is in a fleet, whose networks and "
+                        "listeners may differ.\n");
+    if (s.rules && !o->from)
+        fprintf(stderr, "Warning: without --from, anybody may connect to these ports, and send "
+                        "packets to pods.\n");
+    if (s.rules && chosen[NFTABLES] && !has_line(f, "/etc/nftables.conf", FIREWALL_NFT_INCLUDE))
+        fprintf(stderr, "To keep the rules after a reboot, type:\n  echo '" FIREWALL_NFT_INCLUDE
+                        "' >>/etc/nftables.conf\n");
+    return 0;
+}
+
+const struct command command_firewall = {
+    "firewall",
+    .help = "Prints the commands that let a fleet's traffic through this machine's firewall: "
+            "nftables, ufw or firewalld. "
+            "Before 'stead init' or 'stead join', give --role.\n\n"
+            "The rules only accept, and no firewall is turned on, so SSH stays as it is. They "
+            "replace those of the last run. "
+            "Type the command again after adding a listener to the load balancer.\n",
+    COMMAND_OPTIONS(table, struct options),
+    .run = run,
+    .exclusive = true,
+};

@@ -1,0 +1,69 @@
+/* The rules are two policies that precede all zones (firewalld.policy(5)). A zone for the fleet's
+ * networks would take them out of the zone that allows SSH. */
+#include "fleet/firewall/script.h"
+
+/* A new policy needs a reload, which drops every change that is not permanent. */
+static const char guard[] =
+    "firewall-cmd --state\n"
+    "settings() {\n"
+    "    for kind in zones policies; do firewall-cmd \"$@\" --list-all-$kind; done |\n"
+    "        sed '/interfaces:/d; s/ (.*//'\n"
+    "}\n"
+    "if [ \"$(settings)\" != \"$(settings --permanent)\" ]; then\n"
+    "    echo \"firewalld's runtime and permanent settings differ, so a reload could close a "
+    "port.\" >&2\n"
+    "    echo \"First type 'firewall-cmd --runtime-to-permanent' or 'firewall-cmd --reload'.\" "
+    ">&2\n"
+    "    exit 1\n"
+    "fi\n";
+
+static void print_rule(FILE *out, const struct firewall_rule *rule, uint8_t family)
+{
+    char text[CIDR_TEXT];
+
+    if (rule->network.ip.family && rule->network.ip.family != family)
+        return;
+    fprintf(out, "  <rule family=\"ipv%d\">", family == AF_INET ? 4 : 6);
+    if (rule->network.ip.family)
+        fprintf(out, "<%s address=\"%s\"/>", rule->to_network ? "destination" : "source",
+                cidr_text(&rule->network, text));
+    if (rule->port)
+        fprintf(out, "<port protocol=\"%s\" port=\"%u\"/>",
+                rule->protocol == FIREWALL_TCP ? "tcp" : "udp", rule->port);
+    else if (rule->protocol == FIREWALL_ICMP)
+        fprintf(out, "<protocol value=\"%s\"/>", family == AF_INET ? "icmp" : "ipv6-icmp");
+    else if (rule->protocol == FIREWALL_IPIP)
+        fprintf(out, "<protocol value=\"4\"/>");
+    fprintf(out, "<accept/></rule> <!-- %s -->\n", rule->purpose);
+}
+
+static void print_policy(const struct firewall_script *s, bool forward)
+{
+    const char *path =
+        text_fmt(s->arena, "/etc/firewalld/policies/stead-%s.xml", forward ? "forward" : "input");
+
+    if (!s->rules) {
+        fprintf(s->out, "rm -f %s\n", path);
+        return;
+    }
+    fprintf(s->out,
+            "cat >%s.new <<END\n<policy target=\"CONTINUE\">\n"
+            "  <ingress-zone name=\"ANY\"/><egress-zone name=\"%s\"/>\n",
+            path, forward ? "ANY" : "HOST");
+    for (const struct firewall_rule *rule = s->rules; rule; rule = rule->next) {
+        if (rule->forward != forward)
+            continue;
+        print_rule(s->out, rule, AF_INET);
+        print_rule(s->out, rule, AF_INET6);
+    }
+    fprintf(s->out, "</policy>\nEND\nmv %s.new %s\n", path, path);
+}
+
+int firewall_script_firewalld(const struct firewall_script *s, struct err *e)
+{
+    fprintf(s->out, "%s", guard);
+    print_policy(s, false);
+    print_policy(s, true);
+    fprintf(s->out, "firewall-cmd --reload\n");
+    return 0;
+}

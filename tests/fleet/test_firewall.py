@@ -1,0 +1,94 @@
+"""`stead firewall` on three servers, each behind another firewall that drops all but SSH."""
+import concurrent.futures
+
+import pytest
+
+from harness.fleet import Fleet, refusal
+from harness.guest import add_tools, add_web_image
+from harness.machines import Machines
+
+pytestmark = pytest.mark.slow
+APPLY = "stead firewall --apply --role server --from 10.0.0.0/29,fd00::/64 --pod-network 10.244.0.0/14,fd00:1::/48"
+TURN_ON = {
+    "nftables": """echo 'flush ruleset
+        table inet filter {
+            chain input { type filter hook input priority 0; policy drop; tcp dport 22 accept; }
+            chain forward { type filter hook forward priority 0; policy drop; }
+        }
+        table ip second {
+            chain in { type filter hook input priority 5; tcp dport 22 accept; counter drop; }
+            chain guard { type filter hook forward priority 5; tcp dport 25 drop; }
+        }' >/etc/nftables.conf; nft -f /etc/nftables.conf""",
+    "ufw": "ufw allow 22/tcp; ufw allow 8181/tcp; ufw --force enable",
+    "firewalld": """echo '<zone target="DROP"><service name="ssh"/></zone>' >/etc/firewalld/zones/public.xml
+        systemctl kill -s HUP dbus; systemctl start firewalld; firewall-cmd --add-interface eth0""",
+}
+
+
+def on_each(machines, work):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        return list(pool.map(work, machines))
+
+
+def prepare(machine):
+    add_tools(machine)
+    add_web_image(machine)
+    machine.sh(f"busybox httpd -p 22; busybox httpd -p 23\n{TURN_ON[machine.name]}\n{APPLY}")
+
+
+@pytest.fixture(scope="module")
+def world():
+    with Machines() as machines:
+        servers = machines.boot_all(*TURN_ON, servers=False)
+        on_each(servers, prepare)
+        Fleet(servers[0]).join("server", *servers[1:])
+        yield servers, machines.boot("stranger", "10.0.0.100", servers=False)
+
+
+def open_ports(client, server):
+    said = client.sh(f"for p in 22 23 53 80 2379 2390 8181; do timeout 2 bash -c \": </dev/tcp/{server.address}/$p\" && echo $p & done; wait")
+    return set(map(int, said.split()))
+
+
+def test_a_pod_reaches_the_other_pods_by_name(world):
+    servers, _ = world
+    for m in servers:
+        m.sh(f"systemd-run stead announce --name {m.name}.skydns.local --port 80 stead rkt run --net=pods example.com/web")
+    for m, other in zip(servers, servers[1:] + servers[:1]):
+        m.until(f"busybox nslookup -type=a {other.name}.skydns.local 127.0.0.1")
+        assert other.name in m.sh(f"stead rkt run --net=pods --dns={m.address} example.com/web --exec /bin/busybox -- "
+                                  f"timeout 20 /bin/busybox wget -qO- http://{other.name}.skydns.local/")
+
+
+def test_a_second_run_follows_the_listeners_and_strangers_reach_only_those_and_ssh(world):
+    servers, stranger = world
+    servers[0].sh("stead vctl listener upsert -id web -proto http -addr 0.0.0.0:80")
+    on_each(servers, lambda m: m.sh("stead firewall --apply --from 10.0.0.0/29"))
+    assert on_each(servers, lambda m: open_ports(stranger, m)) == [{22, 80, 8181}] * 3
+    rules = on_each(servers, lambda m: m.sh("nft list ruleset"))
+    assert "fd00:1::" not in "".join(rules) and rules[0].count("jump stead-") == 3
+
+
+def test_the_advice_makes_the_rules_of_nftables_last(world):
+    (nftables, other, _), _ = world
+    advice = nftables.run("stead", "firewall").stderr.splitlines()[-1]
+    nftables.sh(f"{advice}; nft -f /etc/nftables.conf")
+    assert open_ports(other, nftables) >= {22, 53, 2379, 2390}
+
+
+def test_mistakes_are_refused(world):
+    (nftables, _, firewalld), stranger = world
+    for options, message in {"--from 10.0.0.1": "leaves out", "--from lan": "no address", "--role worker": "is a server",
+                             "--listeners 0": "a port is", "--services dns": "no optional", "--clients ::1": "needs --from"}.items():
+        assert message in refusal(nftables, f"stead firewall --apply {options}")
+    assert "give --role" in refusal(stranger, "stead firewall")
+    assert "found neither" in refusal(stranger, "stead firewall --role worker --apply")
+    assert "could close a port" in refusal(firewalld, f"firewall-cmd --add-port 2222/tcp; {APPLY}")
+    firewalld.sh("firewall-cmd --remove-port 2222/tcp")
+
+
+def test_removal_leaves_the_operators_rules(world):
+    servers, stranger = world
+    on_each(servers, lambda m: m.sh("stead firewall --remove --apply"))
+    assert on_each(servers, lambda m: open_ports(stranger, m)) == [{22}, {22, 8181}, {22}]
+    assert "stead" not in servers[0].sh("nft list ruleset; nft -f /etc/nftables.conf") + servers[1].sh("ufw show added")
