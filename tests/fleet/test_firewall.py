@@ -46,7 +46,8 @@ def world():
 
 
 def open_ports(client, server):
-    said = client.sh(f"for p in 22 23 53 80 2379 2390 8181; do timeout 2 bash -c \": </dev/tcp/{server.address}/$p\" && echo $p & done; wait")
+    said = client.sh("for p in 22 23 53 80 2379 2390 8181; do "
+                     f"timeout 2 bash -c \": </dev/tcp/{server.address}/$p\" && echo $p & done; wait")
     return set(map(int, said.split()))
 
 

@@ -20,7 +20,8 @@ def world():
         for machine in a, *hosts:
             machine.start_sshd()
         for host in hosts:
-            host.sh("""mv /usr/bin/stead /opt; mkdir -p /etc/apt/{apt.conf,sources.list,preferences}.d /var/{lib,cache,log}/apt /var/lib/dpkg
+            host.sh("""mv /usr/bin/stead /opt
+                mkdir -p /etc/apt/{apt.conf,sources.list,preferences}.d /var/{lib,cache,log}/apt /var/lib/dpkg
                 touch /var/lib/dpkg/status""")
         make_package(a.root / "opt/debs", "stead", postinst="cp /opt/stead /usr/bin")
         for part in PARTS:
