@@ -15,6 +15,7 @@
 
 #include "announce/pod.h"
 #include "announce/record.h"
+#include "announce/subnet.h"
 #include "base/backoff.h"
 #include "base/clock.h"
 #include "base/help.h"
@@ -192,6 +193,8 @@ static void tick(struct announcer *a)
         return;
     }
     int r = a->state == FINDING ? find(a, &e) : 0;
+    if (r == 0 && !a->conf.address)
+        r = subnet_check(&a->conf.ip, &e);
     if (r == ERR_CONFIG) {
         log_error("announce", "stopping the pod", LOG_STR("error", e.msg));
         a->gave_up = true;

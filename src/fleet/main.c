@@ -20,8 +20,10 @@ static const struct command *const commands[] = {
     &command_config_unset,
     &command_config,
     &command_doctor,
+    &command_firewall,
     &command_guard,
     &command_init,
+    &command_join_ssh,
     &command_join,
     &command_leave,
     &command_probe_pod,
@@ -99,7 +101,7 @@ static int parse_and_run(const struct command *c, int argc, char **argv, struct 
     int r = opt_parse_args(&set, argc, argv, false, args, &n, &help, e);
     if (help)
         print_help(c);
-    else if (r == 0 && n != c->n_arguments)
+    else if (r == 0 && c->n_arguments >= 0 && n != c->n_arguments)
         r = err_say(e, ERR_USAGE, "expected %s; 'stead %s --help' has more",
                     c->arguments ?: "no arguments", c->name);
     else if (r == 0)
@@ -128,6 +130,9 @@ static int match(const struct command *c, int argc, char **argv)
 {
     cleanup_free char *two = argc > 2 ? xasprintf("%s %s", argv[1], argv[2]) : NULL;
 
+    for (int i = 2; c == &command_join_ssh && i < argc; i++)
+        if (strcmp(argv[1], "join") == 0 && strcmp(argv[i], "--ssh") == 0)
+            return 1;
     return two && strcmp(c->name, two) == 0 ? 2 : strcmp(c->name, argv[1]) == 0;
 }
 

@@ -40,6 +40,10 @@ lib_fleet = static_library('fleet_core',
   'core/turn.c',
   'core/usage.c',
   'core/window.c',
+  'firewall/firewalld.c',
+  'firewall/nftables.c',
+  'firewall/rules.c',
+  'firewall/ufw.c',
   'fleet.c',
   'found.c',
   'guard.c',
@@ -107,7 +111,7 @@ lib_fleet = static_library('fleet_core',
   'update/updater.c',
   'vulcand.c',
   include_directories: inc, dependencies: fleet_deps)
-dep_fleet = declare_dependency(link_with: [lib_fleet, lib_web], dependencies: fleet_deps)
+dep_fleet = declare_dependency(link_with: [lib_fleet, lib_runner, lib_web], dependencies: fleet_deps)
 fleet_sources = files(
   'agent/agent.c',
   'agent/agent_attest.c',
@@ -119,9 +123,12 @@ fleet_sources = files(
   'cmd/cmd_config.c',
   'cmd/cmd_config_show.c',
   'cmd/cmd_doctor.c',
+  'cmd/cmd_firewall.c',
   'cmd/cmd_guard.c',
   'cmd/cmd_init.c',
   'cmd/cmd_join.c',
+  'cmd/cmd_join_ssh.c',
+  'ssh/remote.c',
   'cmd/cmd_leave.c',
   'cmd/cmd_probe_pod.c',
   'cmd/cmd_move.c',
@@ -151,6 +158,7 @@ fleet_sources = files(
   'cmd/web.c',
   'cmd/web_routes.c',
 )
+fleet_sources += custom_target(input: 'ssh/remote.sh', output: 'remote_sh.c', capture: true, command: [embed, 'fleet_remote_sh', '@INPUT@'])
 ui_files = files('ui/api.js', 'ui/etcd.js', 'ui/index.html', 'ui/key.js', 'ui/keys.js', 'ui/live.js', 'ui/machine.js', 'ui/main.js',
   'ui/overview.js', 'ui/plot.js')
 fleet_sources += custom_target(input: ui_files + web_files, output: 'ui_files.c', capture: true,
@@ -161,6 +169,7 @@ foreach name, dir : {
   'attestation': 'trust',
   'facts': 'status',
   'keys': 'config',
+  'firewall': 'firewall',
   'merge': 'core',
   'ownership': 'rights',
   'network': 'core',
@@ -181,6 +190,7 @@ foreach name, dir : {
   'archive': 'backup',
   'attestation': 'trust',
   'keys': 'config',
+  'firewall': 'firewall',
   'merge': 'core',
   'ownership': 'rights',
   'network': 'core',

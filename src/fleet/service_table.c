@@ -1,6 +1,7 @@
 /* The table of services, and the settings that each gets. */
 #include "fleet/service.h"
 
+#include "base/file.h"
 #include "fleet/client/etcd.h"
 #include "fleet/config/files.h"
 #include "fleet/config/trial.h"
@@ -165,6 +166,11 @@ static const char *flannel_settings(struct fleet *f, const char *original)
         "FLANNELD_IFACE=%s\n", etcd_endpoints(f), f->self.address);
 }
 
+static int flannel_remove_state(struct fleet *f, struct err *e)
+{
+    return file_remove_tree(AT_FDCWD, "/var/lib/stead-flannel", e);
+}
+
 static const char *skydns_settings(struct fleet *f, const char *original)
 {
     return text_fmt(&f->a,
@@ -250,7 +256,7 @@ const struct service services[] = {
      {PORT_VAULT, PORT_VAULT_PEER}, .servers_only = true},
     {"flannel", "stead-flanneld", "stead-flannel", SETTINGS("flanneld.env"), MERGE_ENV, flannel_settings,
      (const char *const[]){"FLANNELD_ETCD_USERNAME", "FLANNELD_ETCD_PASSWORD", NULL},
-     .optional = true},
+     .optional = true, .remove_files = flannel_remove_state},
     {"skydns", "stead-skydns", "stead-skydns", SETTINGS("skydns.env"), MERGE_ENV, skydns_settings,
      (const char *const[]){"ETCD_USERNAME", "ETCD_PASSWORD", NULL},
      {53}, .optional = true},

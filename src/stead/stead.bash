@@ -20,7 +20,8 @@ _stead() {
         [[ $word =~ ^[a-z][a-z-]*$ ]] && command+=("$word")
     done
     case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
-    1:*) words='init join status doctor repair move token leave remove unseal config upgrade rotate-ca trust update backup restore ready
+    1:*) words='init join firewall status doctor repair move token leave remove unseal config
+        upgrade rotate-ca trust update backup restore ready
         up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd skydns vulcand vctl flanneld
         announce check drill plan approve --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;
@@ -43,6 +44,7 @@ _stead() {
     2:update:*) words='build disk install keep start stop status' ;;
     *:plan:*:-* | *:trust:*:-* | *:update:*:-*) words=$(_stead_flags "$current" "$tool" "${command[@]:0:1}") ;;
     *:etcdctl:*:-*) words=$(_stead_flags "$current" etcdctl "${command[@]:0:2}") ;;
+    *:join:*:-*) words="--ssh $(_stead_flags "$current" join; _stead_flags "$current" join --ssh)" ;;
     *:-*) words=$(_stead_flags "$current" "$tool") ;;
     *) words=$(_stead_commands "$tool" "${command[@]}") ;;
     esac

@@ -6,6 +6,7 @@
 const struct tool fleet_commands[] = {
     {"init", "make this machine the first server of a fleet"},
     {"join", "make this machine a server or a worker of a fleet"},
+    {"firewall", "print or apply the firewall rules that a fleet needs"},
     {"status", "show the machines of the fleet, and what is wrong"},
     {"doctor", "find what is wrong with this machine, and say what to type"},
     {"repair", "give this machine's services the fleet's settings again"},

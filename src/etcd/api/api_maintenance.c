@@ -9,6 +9,7 @@
 #include "etcd/store/mvcc_view.h"
 #include "wire/etcd_owners.h"
 #include "wire/pb/pb.h"
+#include "wire/pb/status_disk.h"
 #include "wire/pb/status_overhead.h"
 
 /* --- Status --- */
@@ -40,6 +41,15 @@ static int status_errors(struct server *s, struct arena *a, Etcdserverpb__Status
     return 0;
 }
 
+/* Only a write finds out that there is room again, and clients that avoid this member send none. */
+static bool disk_is_still_full(struct server *s)
+{
+    const uint64_t ample =
+        server_store_bytes(s) + (UINT64_C(200) << 20); /* A copy, and the log's reserve. */
+
+    return server_disk_full(s) && db_has_free(server_db(s), ample) < 0;
+}
+
 static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
     struct server *s = grpc_call_app(c);
@@ -61,9 +71,10 @@ static void maintenance_status(struct grpc_call *c, const ProtobufCMessage *msg,
     const uint8_t *end = pb_write_varint(overhead, db_format_overhead(server_db(s)));
     ProtobufCMessageUnknownField own[] = {
         {STATUS_OVERHEAD_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT, (size_t)(end - overhead), overhead},
-        {OWNERS_STATUS_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT, 1, &yes}};
+        {OWNERS_STATUS_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT, 1, &yes},
+        {STATUS_DISK_FULL_FIELD, PROTOBUF_C_WIRE_TYPE_VARINT, 1, &yes}};
     resp.base.unknown_fields = own;
-    resp.base.n_unknown_fields = ARRAY_LEN(own);
+    resp.base.n_unknown_fields = ARRAY_LEN(own) - !disk_is_still_full(s);
     resp.leader = st.leader;
     resp.raftindex = st.commit;
     resp.raftterm = st.term;

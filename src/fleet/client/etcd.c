@@ -70,9 +70,20 @@ static int new_client(struct fleet *f, const char *address, uint64_t timeout_ns,
 
 int etcd_is_second(struct fleet *f, const char *address, struct err *e)
 {
+    return etcd_examine(f, address, NULL, e);
+}
+
+int etcd_examine(struct fleet *f, const char *address, Etcdserverpb__StatusResponse **ret,
+                 struct err *e)
+{
+    const Etcdserverpb__StatusRequest q = ETCDSERVERPB__STATUS_REQUEST__INIT;
     struct client *client = NULL;
     const int r = new_client(f, address, DIAL_NS, &client, e) ?: is_second(client, e);
 
+    if (r == 0 && ret)
+        (void)client_call(client, "/etcdserverpb.Maintenance/Status", &q.base,
+                          &etcdserverpb__status_response__descriptor, false,
+                          (ProtobufCMessage **)ret, NULL, e);
     client_free(client);
     return r;
 }

@@ -38,6 +38,10 @@ int etcd_status(struct fleet *f, const char *address, Etcdserverpb__StatusRespon
 /* Whether the etcd at that address is a second cluster, as release 0.3 founds one on a server that
  * has lost its data. It needs no quorum. Returns 1, 0, or a failure within ten seconds. */
 int etcd_is_second(struct fleet *f, const char *address, struct err *e);
+/* The same. On that connection it also asks for the member's status, which the caller frees. If
+ * only that fails, *ret stays NULL. */
+int etcd_examine(struct fleet *f, const char *address, Etcdserverpb__StatusResponse **ret,
+                 struct err *e);
 #define SECOND_ETCD "etcd is a second cluster, without the fleet's data"
 
 const char *etcd_peer_url(struct fleet *f, const struct machine *m);

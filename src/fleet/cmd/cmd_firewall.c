@@ -5,6 +5,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/firewall/script.h"
 #include "fleet/service.h"
+#include "fleet/core/pod_network.h"
 
 #define FLANNEL_STATE    "/var/lib/stead-flannel/state.json"
 #define LISTENERS_PREFIX "vulcand/listeners/"

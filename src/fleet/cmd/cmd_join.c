@@ -122,7 +122,9 @@ const struct command command_join = {
     "input, and stays out of the shell's history. If the token ends with -tpm, or the fleet "
     "requires it, the machine proves itself with its TPM.\n\n"
     "A server runs etcd, vault and vulcand besides what a worker runs. No data on this machine is "
-    "changed or deleted. If the command is interrupted, type it again.\n",
+    "changed or deleted. If the command is interrupted, type it again.\n\n"
+    "To install and join other machines from here, type 'stead join --ssh [--role ROLE] "
+    "[--packages DIR] HOST...'. 'stead join --ssh --help' has more.\n",
     COMMAND_OPTIONS(table, struct options),
     .n_arguments = 2,
     .run = run,

@@ -13,7 +13,7 @@ struct command {
     const char *help;      /* Paragraphs for help_printf. */
     const struct opt *options;
     size_t options_size;
-    int n_arguments;
+    int n_arguments; /* With -1, run checks their number. */
     /* options is the struct that the table has filled. Returns an exit status, or a failure. */
     int (*run)(struct fleet *f, const void *options, char **args, struct err *e);
     int failure_status; /* If set, the exit status of every failure, also of a usage error. */
@@ -44,9 +44,11 @@ extern const struct command command_config_set;
 extern const struct command command_config_trial;
 extern const struct command command_config_unset;
 extern const struct command command_doctor;
+extern const struct command command_firewall;
 extern const struct command command_guard;
 extern const struct command command_init;
 extern const struct command command_join;
+extern const struct command command_join_ssh;
 extern const struct command command_leave;
 extern const struct command command_probe_pod;
 extern const struct command command_move;
