@@ -128,7 +128,7 @@ fleet_sources = files(
   'cmd/cmd_init.c',
   'cmd/cmd_join.c',
   'cmd/cmd_join_ssh.c',
-  'ssh/remote.c',
+  'ssh/ssh_host.c',
   'cmd/cmd_leave.c',
   'cmd/cmd_probe_pod.c',
   'cmd/cmd_move.c',
@@ -158,7 +158,7 @@ fleet_sources = files(
   'cmd/web.c',
   'cmd/web_routes.c',
 )
-fleet_sources += custom_target(input: 'ssh/remote.sh', output: 'remote_sh.c', capture: true, command: [embed, 'fleet_remote_sh', '@INPUT@'])
+fleet_sources += custom_target(input: 'ssh/ssh_host.sh', output: 'ssh_host_sh.c', capture: true, command: [embed, 'fleet_ssh_host_sh', '@INPUT@'])
 ui_files = files('ui/api.js', 'ui/etcd.js', 'ui/index.html', 'ui/key.js', 'ui/keys.js', 'ui/live.js', 'ui/machine.js', 'ui/main.js',
   'ui/overview.js', 'ui/plot.js')
 fleet_sources += custom_target(input: ui_files + web_files, output: 'ui_files.c', capture: true,

@@ -4,7 +4,7 @@
 
 #include "base/process.h"
 #include "fleet/cmd/command.h"
-#include "fleet/ssh/remote.h"
+#include "fleet/ssh/ssh_host.h"
 
 /* A jump host's sshd begins to refuse logins when more than ten are under way. */
 #define PARALLEL_DEFAULT 10
@@ -30,14 +30,14 @@ static const struct opt table[] = {
 /* clang-format on */
 
 struct batch {
-    struct remote_conf conf;
-    struct remote *hosts;
+    struct ssh_host_conf conf;
+    struct ssh_host *hosts;
     size_t n, parallel;
 };
 
 /* One step on all hosts. */
 struct phase {
-    remote_step *step;
+    ssh_host_step *step;
     const char *title, *success, *consequence;
     bool in_turn; /* It works on one host at a time, and stops at the first failure. */
     const struct batch *batch;
@@ -47,7 +47,7 @@ struct phase {
 static void batch_deinit(struct batch *b)
 {
     for (size_t i = 0; i < b->n; i++)
-        remote_deinit(&b->hosts[i]);
+        ssh_host_deinit(&b->hosts[i]);
     free(b->hosts);
 }
 
@@ -64,14 +64,14 @@ static int read_hosts(struct batch *b, char **args, struct err *e)
         /* It must not be looked up, or repeated in a message. */
         if (strstr(*args, "stead1-"))
             return err_say(e, ERR_USAGE, "give only hosts: this command makes its own token");
-        if (remote_init(&b->hosts[b->n++], *args, e) < 0)
+        if (ssh_host_init(&b->hosts[b->n++], *args, e) < 0)
             return err_wrap(e, ERR_USAGE, "host %zu", b->n);
     }
     return 0;
 }
 
 /* `stead token` knows how to get one, on a server and after a login. */
-static int get_token(struct fleet *f, const char *role, struct remote_conf *c, struct err *e)
+static int get_token(struct fleet *f, const char *role, struct ssh_host_conf *c, struct err *e)
 {
     const struct process_conf token = {
         (const char *const[]){"stead-fleet", "token", "--role", role, NULL}, "/proc/self/exe",
@@ -133,8 +133,8 @@ static int run_phase(const struct batch *b, struct phase *p, struct err *e)
 
 static int check_distinct(const struct batch *b, struct err *e)
 {
-    for (const struct remote *x = b->hosts; x < b->hosts + b->n; x++)
-        for (const struct remote *y = b->hosts; y < x; y++) {
+    for (const struct ssh_host *x = b->hosts; x < b->hosts + b->n; x++)
+        for (const struct ssh_host *y = b->hosts; y < x; y++) {
             if (strcmp(x->boot_id, y->boot_id) == 0)
                 return err_say(e, ERR_CONFIG, "%s and %s are the same machine", y->label, x->label);
             if (*x->name && strcasecmp(x->name, y->name) == 0)
@@ -151,10 +151,10 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     __attribute__((cleanup(batch_deinit))) struct batch b = {
         .conf.packages = o->packages, .parallel = o->parallel ?: PARALLEL_DEFAULT};
     const bool servers = o->role == ROLE_SERVER;
-    struct phase check = {remote_check, "Checking the hosts", "ok", "none was changed"};
-    struct phase install = {remote_install, "Installing where stead is missing", "has stead",
+    struct phase check = {ssh_host_check, "Checking the hosts", "ok", "none was changed"};
+    struct phase install = {ssh_host_install, "Installing where stead is missing", "has stead",
                             "none was joined"};
-    struct phase join = {remote_join, "Joining", text_fmt(&f->a, "is a %s", role),
+    struct phase join = {ssh_host_join, "Joining", text_fmt(&f->a, "is a %s", role),
                          servers ? "no later one was tried" : "any others have joined", servers};
     struct stat st;
 
@@ -167,7 +167,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r < 0)
         return r;
     if (o->dry_run) {
-        for (const struct remote *h = b.hosts; h < b.hosts + b.n; h++)
+        for (const struct ssh_host *h = b.hosts; h < b.hosts + b.n; h++)
             printf("%s would %s%s a %s.\n", h->label,
                    *h->architecture ? "get the packages and " : "", *h->name ? "become" : "stay",
                    role);

@@ -1,5 +1,5 @@
 #!/bin/sh
-# remote.sh STEP ARGUMENT...: what `stead join --ssh` runs as root on a host. Tokens and packages come on standard input.
+# ssh_host.sh STEP ARGUMENT...: what `stead join --ssh` runs as root on a host. Tokens and packages come on standard input.
 set -eu
 export DEBIAN_FRONTEND=noninteractive PATH="$PATH:/usr/sbin:/sbin"
 

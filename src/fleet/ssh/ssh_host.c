@@ -1,4 +1,4 @@
-#include "fleet/ssh/remote.h"
+#include "fleet/ssh/ssh_host.h"
 
 #include <dirent.h>
 #include <fnmatch.h>
@@ -18,7 +18,7 @@
 
 #define AS_ROOT "s=; [ \"$(id -u)\" = 0 ] || s=\"sudo -n --\"; exec $s sh -c \"$0\" sh \"$@\""
 
-extern const char fleet_remote_sh[];
+extern const char fleet_ssh_host_sh[];
 
 /* These are stead-fleet, and what it depends on or recommends. */
 static const char *const packages[] = {
@@ -28,21 +28,21 @@ static const char *const packages[] = {
 
 static const struct process_limits limits = {NS_PER_S * 60 * TIMEOUT_MIN};
 
-int remote_init(struct remote *h, const char *text, struct err *e)
+int ssh_host_init(struct ssh_host *h, const char *text, struct err *e)
 {
     const char *rest =
         strncmp(text, "ssh://", strlen("ssh://")) == 0 ? text + strlen("ssh://") : text;
     const char *at = strrchr(rest, '@'), *host = at ? at + 1 : rest;
     struct ip ip;
 
-    *h = (struct remote){.label = text};
+    *h = (struct ssh_host){.label = text};
     arena_init(&h->arena, ARENA_MAX);
     if (ip_parse(slice_str(host), &ip) == 0)
         rest = text_fmt(&h->arena, "%.*s[%s]", (int)(host - rest), rest, host);
     return runner_target_parse(text_fmt(&h->arena, "ssh://%s", rest), &h->target, e);
 }
 
-void remote_deinit(struct remote *h)
+void ssh_host_deinit(struct ssh_host *h)
 {
     arena_deinit(&h->arena);
 }
@@ -68,7 +68,7 @@ static const char *last_lines(struct arena *a, const char *output)
 }
 
 /* words are the script's arguments as text for a shell, and ssh has its standard input. */
-static int run_script(struct remote *h, const char *words, struct process_conf ssh,
+static int run_script(struct ssh_host *h, const char *words, struct process_conf ssh,
                       const char **ret_output, struct err *e)
 {
     struct arena *a = &h->arena;
@@ -92,7 +92,7 @@ static int run_script(struct remote *h, const char *words, struct process_conf s
         *next++ = text_fmt(a, "-p%s", h->target.port);
     *next++ = "--";
     *next++ = h->target.name;
-    *next = text_fmt(a, "exec sh -c '" AS_ROOT "' %s %s", quoted(a, fleet_remote_sh), words);
+    *next = text_fmt(a, "exec sh -c '" AS_ROOT "' %s %s", quoted(a, fleet_ssh_host_sh), words);
     ssh.argv = argv;
     ssh.output = PROCESS_CAPTURE_BOTH;
     ssh.parent_death_signal = SIGTERM;
@@ -111,7 +111,7 @@ static int run_script(struct remote *h, const char *words, struct process_conf s
     return 0;
 }
 
-static struct process_conf with_token(struct remote *h, const struct remote_conf *c)
+static struct process_conf with_token(struct ssh_host *h, const struct ssh_host_conf *c)
 {
     return (struct process_conf){.input = slice_str(text_fmt(&h->arena, "%s\n", c->token))};
 }
@@ -125,7 +125,7 @@ static const char *fact(struct arena *a, const char *output, const char *key)
 }
 
 /* Gives the name of each package's file. */
-static int find_packages(struct remote *h, const char *path,
+static int find_packages(struct ssh_host *h, const char *path,
                          const char *ret[static ARRAY_LEN(packages)], struct err *e)
 {
     DIR *dir = opendir(path);
@@ -147,7 +147,7 @@ static int find_packages(struct remote *h, const char *path,
     return r;
 }
 
-int remote_check(struct remote *h, const struct remote_conf *c, struct err *e)
+int ssh_host_check(struct ssh_host *h, const struct ssh_host_conf *c, struct err *e)
 {
     struct arena *a = &h->arena;
     const char *words = text_fmt(a, "check %s %d %s", quoted(a, c->server), PORT_AGENT,
@@ -165,7 +165,7 @@ int remote_check(struct remote *h, const struct remote_conf *c, struct err *e)
     return c->packages && *h->architecture ? find_packages(h, c->packages, files, e) : 0;
 }
 
-static int install_files(struct remote *h, const char *dir, struct err *e)
+static int install_files(struct ssh_host *h, const char *dir, struct err *e)
 {
     const char *argv[3 + ARRAY_LEN(packages) + 1] = {"tar", "-chf", "-"};
     cleanup_close int archive = memfd_create("packages", MFD_CLOEXEC);
@@ -184,19 +184,19 @@ static int install_files(struct remote *h, const char *dir, struct err *e)
                       NULL, e);
 }
 
-int remote_install(struct remote *h, const struct remote_conf *c, struct err *e)
+int ssh_host_install(struct ssh_host *h, const struct ssh_host_conf *c, struct err *e)
 {
     if (!*h->architecture)
         return 0;
     int r = c->packages ? install_files(h, c->packages, e)
                         : run_script(h, "install " APT_PACKAGES, (struct process_conf){0}, NULL, e);
-    r = r ?: remote_check(h, c, e);
+    r = r ?: ssh_host_check(h, c, e);
     if (r == 0 && *h->architecture)
         return err_say(e, ERR_CONFIG, "the packages are installed, but 'stead join' does not run");
     return r;
 }
 
-int remote_join(struct remote *h, const struct remote_conf *c, struct err *e)
+int ssh_host_join(struct ssh_host *h, const struct ssh_host_conf *c, struct err *e)
 {
     return run_script(h, text_fmt(&h->arena, "join %s", quoted(&h->arena, c->server)),
                       with_token(h, c), NULL, e);
