@@ -2,6 +2,7 @@
 
 #include "base/env_file.h"
 #include "base/file.h"
+#include "base/login_dir.h"
 #include "base/opt.h"
 
 #define FILE_BYTES_MAX 65536 /* eight lines, and room for comments */
@@ -197,6 +198,8 @@ const char *client_env_path(void)
 
     if (named)
         return *named ? named : NULL;
+    if (login_exists())
+        return login_settings_path();
     return access(CLIENT_ENV_PATH, F_OK) < 0 && errno == ENOENT ? NULL : CLIENT_ENV_PATH;
 }
 
