@@ -4,15 +4,29 @@
 #include "base/log.h"
 #include "fleet/client/api.h"
 #include "fleet/cert.h"
+#include "fleet/remote/requests.h"
 
 /* One client cannot fill a queue. A machine has at most a round and a few commands under way. */
 #define JOBS_PER_ADDRESS_MAX 4
+/* People may share an address, and `stead logs` asks many machines at once. */
+#define PEOPLE_JOBS_PER_ADDRESS_MAX 32
 /* A server passes its roster on for this long after it has last read it from etcd. */
 #define CONFIRMED_FOR_MS 10000
 
-static const size_t threads_of[QUEUES] = {
-    [QUEUE_STRANGERS] = 1, [QUEUE_MEMBERS] = 3, [QUEUE_REPORTS] = 2,
-    [QUEUE_OPERATOR] = 1,  [QUEUE_TPM] = 1,     [QUEUE_PODS] = 1};
+static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,
+                                          [QUEUE_MEMBERS] = 3,
+                                          [QUEUE_REPORTS] = 2,
+                                          [QUEUE_OPERATOR] = 1,
+                                          [QUEUE_TPM] = 1,
+                                          [QUEUE_PODS] = 1,
+                                          [QUEUE_LOGS] = 2,
+                                          [QUEUE_LOGINS] = 2,
+                                          [QUEUE_PEOPLE_QUICK] = 4,
+                                          [QUEUE_PEOPLE_STATUS] = 2,
+                                          [QUEUE_PEOPLE_RELAYS] = 48,
+                                          [QUEUE_PEOPLE_ACCESS] = 2,
+                                          [QUEUE_PEOPLE_CHANGES] = 4,
+                                          [QUEUE_PEOPLE_BACKUPS] = 4};
 
 struct job {
     struct pool_job work;
@@ -61,7 +75,7 @@ static enum pool_next run(struct pool_job *work)
         job->result ?: route_serve(f, job->route, &job->request, &job->response, &job->error);
     /* Strangers must not fill the log. Admissions and removals are logged where they are made. */
     if (job->result == 0 && job->route->queue != QUEUE_REPORTS && job->route->queue != QUEUE_PODS &&
-        job->route->caller != CALLER_ANYONE)
+        job->route->queue != QUEUE_LOGS && job->request.caller)
         log_info("agent", "served a request", LOG_STR("path", job->route->path),
                  LOG_STR("machine", job->request.caller->name), LOG_STR("from", job->address));
     return POOL_DONE;
@@ -87,6 +101,7 @@ static int enqueue(struct agent *agent, struct job *job)
 {
     const enum queue which = job->route->queue;
     struct pool **queue = &agent->queues[which];
+    const bool of_people = job->route->caller == CALLER_PERSON || which == QUEUE_LOGS;
     size_t of_address = 0;
     const int r = *queue ? 0 : pool_start(&agent->loop, threads_of[which], queue, &job->error);
 
@@ -96,7 +111,8 @@ static int enqueue(struct agent *agent, struct job *job)
         const struct job *other = container_of(node, struct job, node);
         of_address += other->route->queue == which && strcmp(other->address, job->address) == 0;
     }
-    if (of_address >= JOBS_PER_ADDRESS_MAX || pool_length(*queue) >= JOBS_PER_QUEUE_MAX)
+    if (of_address >= (of_people ? PEOPLE_JOBS_PER_ADDRESS_MAX : JOBS_PER_ADDRESS_MAX) ||
+        pool_length(*queue) >= JOBS_PER_QUEUE_MAX)
         return err_say(&job->error, ERR_TOO_MANY_REQUESTS, "too many requests are waiting");
     job->work = (struct pool_job){run, done};
     job->exchange->user = job;
@@ -122,14 +138,18 @@ static int read_request(struct agent *agent, struct job *job)
         .a = &f->a,
         .cert = cert ? cert_pem(f, cert) : "",
         .key = cert ? cert_fingerprint(f, cert) : "",
+        .from = job->address,
         .problem = text_fmt(&f->a, "%s", agent->problem.msg),
         .unattested = text_fmt(&f->a, "%s", agent_unattested(agent)),
         .refused = agent_is_refused(agent),
         .confirmed =
             agent->confirmed_ms && uv_now(&agent->loop) - agent->confirmed_ms < CONFIRMED_FOR_MS,
     };
-    const int r = route_authorize(&agent->view, job->route, &job->request, &job->error);
-    if (r == ERR_USER_NOT_FOUND && agent->view.self.role == ROLE_SERVER && !job->request.confirmed)
+    const bool person = job->route->caller == CALLER_PERSON;
+    const int r = person ? requests_identify(f, job->route, &job->request, &job->error)
+                         : route_authorize(&agent->view, job->route, &job->request, &job->error);
+    if (r == ERR_USER_NOT_FOUND && !person && agent->view.self.role == ROLE_SERVER &&
+        !job->request.confirmed)
         return err_say(&job->error, ERR_UNAVAILABLE,
                        "it cannot read the list of machines from etcd");
     if (r < 0)

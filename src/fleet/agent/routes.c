@@ -7,6 +7,8 @@
 #include "fleet/ca.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
+#include "fleet/remote/logs.h"
+#include "fleet/remote/requests.h"
 #include "fleet/status/pods.h"
 #include "fleet/trust/prover.h"
 #include "fleet/monitor/webhook.h"
@@ -303,6 +305,8 @@ static const struct route routes[] = {
     {"/v1/probe-pod", probe_pod, CALLER_MACHINE, QUEUE_PODS},
     {"/v1/usage", usage, CALLER_SERVER, QUEUE_PODS},
     {"/v1/log", pod_log, CALLER_SERVER, QUEUE_PODS},
+    {"/v1/logs", logs_serve, CALLER_SERVER, QUEUE_LOGS},
+    {"/v1/login", exchange_serve, CALLER_ANYONE, QUEUE_LOGINS, .servers_only = true},
     {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
     {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},
@@ -329,7 +333,7 @@ const struct route *route_find(const struct fleet *f, struct slice path)
     for (const struct route *r = routes; r < routes + ARRAY_LEN(routes); r++)
         if (slice_eq_str(path, r->path) && (!r->servers_only || f->self.role == ROLE_SERVER))
             return r;
-    return NULL;
+    return f->self.role == ROLE_SERVER ? requests_find(path) : NULL;
 }
 
 static int check_caller(const struct route *route, const struct machine *m, const char *key,
@@ -364,6 +368,8 @@ static int check_attested(struct fleet *f, const struct request *rq, struct err 
 int route_serve(struct fleet *f, const struct route *route, struct request *rq, struct json **ret,
                 struct err *e)
 {
+    if (route->caller == CALLER_PERSON)
+        return requests_serve(f, route, rq, ret, e);
     int r = route_authorize(f, route, rq, e);
 
     if (r == 0 && route->needs_quorum) {

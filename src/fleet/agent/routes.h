@@ -8,6 +8,7 @@
 #define FLEET_ROUTES_H
 
 #include "fleet/fleet.h"
+#include "fleet/remote/person.h"
 
 /* Each queue has its own threads, so that no kind of request waits for another kind. */
 enum queue {
@@ -17,28 +18,42 @@ enum queue {
     QUEUE_OPERATOR,
     QUEUE_TPM,
     QUEUE_PODS,
+    QUEUE_LOGS,
+    QUEUE_LOGINS,
+    QUEUE_PEOPLE_QUICK,
+    QUEUE_PEOPLE_STATUS,
+    QUEUE_PEOPLE_RELAYS,
+    QUEUE_PEOPLE_ACCESS,
+    QUEUE_PEOPLE_CHANGES,
+    QUEUE_PEOPLE_BACKUPS,
     QUEUE_NONE, /* The handler does not block, and runs on the event loop. */
 };
 #define QUEUES QUEUE_NONE
 
-enum caller { CALLER_ANYONE, CALLER_MACHINE, CALLER_SERVER };
+enum caller { CALLER_ANYONE, CALLER_MACHINE, CALLER_SERVER, CALLER_PERSON };
 
 struct request {
     struct arena *a;   /* For the response. */
     struct json *body; /* An object. */
     const char *cert;  /* The client's certificate as PEM, or "". Only its key is proven. */
     const char *key;   /* The fingerprint of that key, or "". */
-    const struct machine *caller; /* NULL for CALLER_ANYONE. */
+    const struct machine *caller; /* NULL unless it has to be a machine. */
+    struct login login;           /* Only for CALLER_PERSON. */
+    const char *from;             /* The client's address. */
     const char *problem;          /* What the agent's last round has failed at, or "". */
     const char *unattested;       /* What agent_unattested returns. */
     bool refused;                 /* What agent_is_refused returns. */
     bool confirmed;               /* This server has read the roster from etcd a moment ago. */
 };
 
+/* *ret is an empty object, which it may fill or replace. Returns 0 or a failure. */
+typedef int route_handler(struct fleet *f, const struct request *rq, struct json **ret,
+                          struct err *e);
+
 struct route {
     const char *path;
     /* On the event loop, f is shared between requests and must not be changed. */
-    int (*handle)(struct fleet *f, const struct request *rq, struct json **ret, struct err *e);
+    route_handler *handle;
     enum caller caller;
     enum queue queue;
     bool servers_only; /* A worker does not serve it. */

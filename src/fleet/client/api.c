@@ -90,6 +90,16 @@ int api_call_large(struct fleet *f, const struct machine *to, const char *path,
     return api_send(f, &rq, ret, e);
 }
 
+int api_call_named(struct fleet *f, const char *path, const struct json *body, struct json **ret,
+                   struct err *e)
+{
+    const struct machine *m = roster_find_name(&f->roster, text_member(&f->a, body, "machine"));
+
+    if (!m)
+        return err_say(e, ERR_USAGE, "the fleet has no such machine");
+    return api_call_large(f, m, path, body, API_NAMED_TIMEOUT_MS, ret, e);
+}
+
 int api_hello(struct fleet *f, const char *address, unsigned timeout_ms, struct json **ret,
               struct err *e)
 {

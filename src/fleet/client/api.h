@@ -14,6 +14,8 @@
 #define AGENT_COMMON_NAME "stead-agent"
 /* Longer than the agent's own waits for etcd and vault, so that its reason arrives. */
 #define API_TIMEOUT_MS 20000
+/* Logs and plots are asked for again, so a machine that hangs should soon free its thread. */
+#define API_NAMED_TIMEOUT_MS 6000
 
 /* Sends a POST to the machine's agent. body and ret may be NULL. Returns 0, a failure of
  * https_send, or the agent's own code with its message. */
@@ -22,6 +24,9 @@ int api_call(struct fleet *f, const struct machine *to, const char *path, const 
 /* The same, and a worker's response may be as large as a server's. It is for asking one machine. */
 int api_call_large(struct fleet *f, const struct machine *to, const char *path,
                    const struct json *body, unsigned timeout_ms, struct json **ret, struct err *e);
+/* The same for the machine that the body's "machine" names, or else ERR_USAGE. */
+int api_call_named(struct fleet *f, const char *path, const struct json *body, struct json **ret,
+                   struct err *e);
 /* The same for a request that the caller has put together. */
 typedef int api_sender(struct fleet *f, const struct https_request *rq, struct json **ret,
                        struct err *e);

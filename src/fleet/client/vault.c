@@ -61,12 +61,15 @@ int vault_call_anonymous(struct fleet *f, const char *method, const char *path,
     return request(f, (struct https_request){.method = method, .path = path, .body = body}, ret, e);
 }
 
-static int log_in(struct fleet *f, struct err *e)
+static int log_in(struct fleet *f, unsigned timeout_ms, struct err *e)
 {
     const char *role = text_fmt(&f->a, "server.%s", f->self.name);
     struct json *response = NULL;
-    const int r = vault_call_anonymous(f, "POST", VAULT_AUTH "/login",
-                                       text_object(&f->a, "name", role, NULL), &response, e);
+    const struct https_request rq = {.method = "POST",
+                                     .path = VAULT_AUTH "/login",
+                                     .body = text_object(&f->a, "name", role, NULL),
+                                     .timeout_ms = timeout_ms};
+    const int r = request(f, rq, &response, e);
 
     /* The caller must not take this for a refusal of its own request. */
     if (r < 0)
@@ -78,11 +81,21 @@ static int log_in(struct fleet *f, struct err *e)
 int vault_call(struct fleet *f, const char *method, const char *path, const struct json *body,
                struct json **ret, struct err *e)
 {
-    const int r = f->vault_token ? 0 : log_in(f, e);
+    const int r = f->vault_token ? 0 : log_in(f, 0, e);
     const struct https_request rq = {
         .method = method, .path = path, .body = body, .vault_token = f->vault_token};
 
     return r ?: request(f, rq, ret, e);
+}
+
+int vault_touch(struct fleet *f, const char *path, unsigned timeout_ms, struct err *e)
+{
+    int r = f->vault_token ? 0 : log_in(f, timeout_ms, e);
+    const struct https_request rq = {
+        .method = "GET", .path = path, .vault_token = f->vault_token, .timeout_ms = timeout_ms};
+
+    r = r ?: request(f, rq, NULL, e);
+    return r == ERR_NOT_FOUND ? 0 : r;
 }
 
 static int read_state(struct fleet *f, unsigned timeout_ms, unsigned *ret_threshold, struct err *e)

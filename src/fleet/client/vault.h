@@ -25,6 +25,9 @@ int vault_call(struct fleet *f, const char *method, const char *path, const stru
 /* The same for a path that needs no token. */
 int vault_call_anonymous(struct fleet *f, const char *method, const char *path,
                          const struct json *body, struct json **ret, struct err *e);
+/* Reads a path that need not exist, so that it appears in the audit log. timeout_ms applies to the
+ * login and to the read, and 0 means the usual time. */
+int vault_touch(struct fleet *f, const char *path, unsigned timeout_ms, struct err *e);
 
 /* Returns an enum vault_state, or a failure. ret_threshold, the number of shares that unseal it,
  * may be NULL. */

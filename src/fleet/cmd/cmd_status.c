@@ -1,8 +1,10 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "base/login_dir.h"
 #include "fleet/cmd/command.h"
 #include "fleet/monitor/scrape.h"
+#include "fleet/remote/session.h"
 #include "fleet/status/status_look.h"
 #include "fleet/cmd/web.h"
 
@@ -29,31 +31,45 @@ static const struct opt table[] = {
     OPT_END,
 };
 
-/* Each look is a task of its own, so that a long watch takes no memory. Returns the exit status. */
+/* Returns the exit status, or a failure. */
+static int get_status(struct fleet *f, struct json **ret, struct err *e)
+{
+    struct json *response = NULL;
+
+    if (!login_exists())
+        return fleet_load_member(f, ROLE_WORKER, e) ?: (int)status_look(f, ret);
+    const int r = session_open(f, false, e)
+                      ?: session_call(f, "status", NULL, SESSION_TIMEOUT_MS, &response, e);
+    *ret = json_get(response, "status");
+    return r ?: (int)json_get_i64(response, "exit_status", EXIT_UNKNOWN);
+}
+
+/* Each look is a task of its own, so that a long watch takes no memory. Returns what get_status
+ * does. */
 static int look(const struct options *o)
 {
     const char *clear = o->watch_ns && !o->json ? isatty(STDOUT_FILENO) ? CLEAR_SCREEN : "\n" : "";
     cleanup_fleet struct fleet f;
-    struct json *status;
+    struct json *status = NULL;
     struct err e = {0};
 
     fleet_init(&f);
-    if (fleet_load_member(&f, ROLE_WORKER, &e) < 0) {
+    const int health = get_status(&f, &status, &e);
+    if (health < 0) {
         fprintf(stderr, "stead status: %s\n", e.msg);
-        return EXIT_UNKNOWN;
+        return health;
     }
-    const enum health health = status_look(&f, &status);
     printf("%s", clear);
     if (o->json)
         puts(text_copy(&f.a, json_text(&f.a, status)));
     else
         status_print(&f.a, status, o->all, stdout);
-    return (int)health;
+    return health;
 }
 
 static int print_targets(struct fleet *f, struct err *e)
 {
-    const int r = fleet_load_member(f, ROLE_SERVER, e);
+    const int r = login_exists() ? session_open(f, true, e) : fleet_load_member(f, ROLE_SERVER, e);
 
     if (r == 0)
         printf("%s", scrape_targets(&f->a, &f->roster));
@@ -83,8 +99,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return print_targets(f, e);
     for (;;) {
         const int status = look(o);
-        if (!o->watch_ns || status == EXIT_UNKNOWN || fflush(stdout) != 0 || ferror(stdout))
-            return status;
+        if (!o->watch_ns || (status < 0 && !fleet_is_transient(status)) || fflush(stdout) != 0 ||
+            ferror(stdout))
+            return status < 0 ? EXIT_UNKNOWN : status;
         poll(NULL, 0, (int)(o->watch_ns / NS_PER_MS));
     }
 }
@@ -94,10 +111,11 @@ const struct command command_status = {
     .help =
         "Shows the machines of the fleet, what is wrong, and what to type. It asks each "
         "machine's agent, so it needs neither a quorum nor vault. A worker sees the servers "
-        "and itself.\n\n"
+        "and itself. After 'stead login', a server looks for you.\n\n"
         "It exits with 0 if the fleet is healthy, 1 if it is degraded, 2 if etcd or vault is "
         "down, and 3 if it cannot tell: this machine is in no fleet, or the command has failed.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,
+    .run_remote = run,
     .failure_status = EXIT_UNKNOWN,
 };

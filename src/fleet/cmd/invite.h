@@ -4,7 +4,7 @@
 #ifndef FLEET_INVITE_H
 #define FLEET_INVITE_H
 
-#include "fleet/fleet.h"
+#include "fleet/agent/routes.h"
 
 #define INVITE_TTL_S 3600
 
@@ -13,5 +13,8 @@
 int invite_make(struct fleet *f, enum role role, int64_t ttl_s, const char **ret, struct err *e);
 /* Prints the lines for servers and for workers, on the first server of a fleet. */
 int invite_print_first(struct fleet *f, struct err *e);
+/* These do the work of `stead token`, and give the "line" to print. The first takes a "role" and
+ * "ttl_s". */
+route_handler invite_serve, invite_serve_revoke;
 
 #endif

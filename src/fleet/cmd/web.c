@@ -2,9 +2,11 @@
 
 #include <sys/eventfd.h>
 
+#include "base/login_dir.h"
 #include "crypto/digest.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
+#include "fleet/remote/credentials.h"
 #include "io/pool.h"
 #include "io/server.h"
 #include "web/web.h"
@@ -62,13 +64,20 @@ static void finish(struct pool_job *work)
     free(job);
 }
 
+static int load(struct fleet *f, struct err *e)
+{
+    if (!login_exists())
+        return fleet_load_member(f, ROLE_SERVER, e);
+    return session_load(f, e) ?: session_connect_etcd(f, e);
+}
+
 static enum pool_next run(struct pool_job *work)
 {
     struct job *job = container_of(work, struct job, work);
     struct fleet *f = &job->fleet;
     struct json *response = NULL;
 
-    job->result = job->abandoned ? ERR_CANCELED : fleet_load_member(f, ROLE_SERVER, &job->error);
+    job->result = job->abandoned ? ERR_CANCELED : load(f, &job->error);
     job->result = job->result ?: job->route->handle(f, &job->request, &response, &job->error);
     if (job->result == 0)
         job->response = json_text(&f->a, response);
@@ -146,10 +155,12 @@ int web_serve(struct fleet *f, uint16_t port, struct err *e)
                                         .endpoint = "web",
                                         .wipe = true};
     struct io_server *server = NULL;
-    int r = fleet_load_member(f, ROLE_SERVER, e);
+    int r = login_exists() ? session_open(f, false, e) : fleet_load_member(f, ROLE_SERVER, e);
 
     if (r < 0)
         return r;
+    if (login_exists() && credentials_follow_ca(f, e) < 0)
+        fprintf(stderr, "warning: %s\n", e->msg);
     web.authorization = text_fmt(&f->a, "Bearer %s", token);
     uv_loop_init(&web.loop);
     r = io_server_new(&conf, &server, e);
@@ -159,11 +170,14 @@ int web_serve(struct fleet *f, uint16_t port, struct err *e)
         r = pool_start(&web.loop, threads_of[i], &web.queues[i], e);
     if (r < 0)
         return r;
-    printf(
-        "Open http://" LOOPBACK ":%u/ui/#%s\n\n"
-        "From another machine, first type: ssh -N -L %u:" LOOPBACK ":%u %s\n"
-        "Whoever has the whole address can read and change all of etcd, until you press Ctrl-C.\n",
-        port, token, port, port, f->self.address);
+    printf("Open http://" LOOPBACK ":%u/ui/#%s\n\n", port, token);
+    if (login_exists())
+        puts("Whoever has the whole address has your rights, until you press Ctrl-C.");
+    else
+        printf("From another machine, first type: ssh -N -L %u:" LOOPBACK ":%u %s\n"
+               "Whoever has the whole address can read and change all of etcd, until you press "
+               "Ctrl-C.\n",
+               port, port, f->self.address);
     if (fflush(stdout) != 0)
         return err_set(e, -errno, "write to standard output");
     uv_run(&web.loop, UV_RUN_DEFAULT);

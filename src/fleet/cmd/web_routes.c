@@ -1,13 +1,13 @@
 /* The requests of the fleet's web UI. Those for etcd have the JSON of its own gateway. */
 #include "base/clock.h"
+#include "base/login_dir.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
+#include "fleet/remote/session.h"
 #include "fleet/status/status_look.h"
 #include "fleet/cmd/web.h"
 #include "wire/pb/pb_json.h"
 
-/* A page that is open asks again, so a machine that hangs should soon free its thread. */
-#define AGENT_TIMEOUT_MS 6000
 /* After this time a watch responds without events, which tells the page that etcd is still there.
  */
 #define WATCH_NS (20 * NS_PER_S)
@@ -16,28 +16,34 @@
 
 static int status(struct fleet *f, const struct web_request *rq, struct json **ret, struct err *e)
 {
-    status_look(f, ret);
-    return 0;
+    struct json *response = NULL;
+
+    if (!login_exists()) {
+        status_look(f, ret);
+        return 0;
+    }
+    const int r = session_open(f, false, e)
+                      ?: session_call(f, "status", NULL, SESSION_TIMEOUT_MS, &response, e);
+    *ret = json_get(response, "status");
+    return r;
 }
 
-static int ask_agent(struct fleet *f, const char *path, const struct json *body, struct json **ret,
-                     struct err *e)
+static int ask_agent(struct fleet *f, const char *action, const struct json *body,
+                     struct json **ret, struct err *e)
 {
-    const struct machine *m = roster_find_name(&f->roster, text_member(&f->a, body, "machine"));
-
-    if (!m)
-        return err_say(e, ERR_USAGE, "the fleet has no such machine");
-    return api_call_large(f, m, path, body, AGENT_TIMEOUT_MS, ret, e);
+    if (login_exists())
+        return session_call(f, action, body, API_TIMEOUT_MS, ret, e);
+    return api_call_named(f, text_fmt(&f->a, "/v1/%s", action), body, ret, e);
 }
 
 static int usage(struct fleet *f, const struct web_request *rq, struct json **ret, struct err *e)
 {
-    return ask_agent(f, "/v1/usage", rq->body, ret, e);
+    return ask_agent(f, "usage", rq->body, ret, e);
 }
 
 static int pod_log(struct fleet *f, const struct web_request *rq, struct json **ret, struct err *e)
 {
-    return ask_agent(f, "/v1/log", rq->body, ret, e);
+    return ask_agent(f, "log", rq->body, ret, e);
 }
 
 static void cleanup_message_p(ProtobufCMessage **m)
@@ -90,8 +96,30 @@ static int range(struct fleet *f, const struct web_request *rq, struct json **re
                      &etcdserverpb__range_response__descriptor, ret, e);
 }
 
+/* The page changes one key at a time, which its first comparison names. */
+static int audit_txn(struct fleet *f, const struct json *body, struct err *e)
+{
+    cleanup_message ProtobufCMessage *request = NULL;
+    const int r = from_json(body, &etcdserverpb__txn_request__descriptor, &request, e);
+    const Etcdserverpb__TxnRequest *q = (const void *)request;
+    bool writes = false;
+
+    for (size_t i = 0; r == 0 && i < q->n_success; i++)
+        writes |= q->success[i]->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE;
+    if (!writes)
+        return r;
+    const char *key =
+        person_safe_name(&f->a, q->n_compare ? pb_slice(q->compare[0]->key) : SLICE_EMPTY);
+    return session_call(f, "edit-key", text_object(&f->a, "key", key, NULL), API_TIMEOUT_MS, NULL,
+                        e);
+}
+
 static int txn(struct fleet *f, const struct web_request *rq, struct json **ret, struct err *e)
 {
+    const int r = login_exists() ? audit_txn(f, rq->body, e) : 0;
+
+    if (r < 0)
+        return r;
     return call_etcd(f, "KV/Txn", rq->body, &etcdserverpb__txn_request__descriptor,
                      &etcdserverpb__txn_response__descriptor, ret, e);
 }

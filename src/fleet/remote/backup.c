@@ -1,0 +1,130 @@
+#include "fleet/remote/backup.h"
+
+#include <fnmatch.h>
+
+#include "base/base64.h"
+#include "base/file.h"
+#include "base/out_file.h"
+#include "fleet/backup/archive.h"
+#include "fleet/client/unit.h"
+#include "fleet/remote/requests.h"
+#include "fleet/remote/session.h"
+#include "fleet/status/report.h"
+
+#define UNIT          "stead-backup"
+#define MAKE_WAIT_S   1800 /* It allows for etcd's largest quota on a slow disk. */
+#define RESUME_WAIT_S 60   /* A download outlasts a restart of the agent, or a change of networks. \
+                            */
+/* The agent holds a piece four times over, in locked memory. */
+#define PIECE_BYTES ((size_t)1024 * 1024)
+
+int backup_serve(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    /* A backup that is under way lacks the latest writes, so this only waits for its end. */
+    if (unit_is_running(f, UNIT, e) > 0)
+        (void)unit_do(f, UNIT_START, UNIT, MAKE_WAIT_S, e);
+    const char *before = text_member(rq->a, report_last_backup(f), "file");
+    const int r = unit_do(f, UNIT_START, UNIT, MAKE_WAIT_S, e);
+    const struct json *record = report_last_backup(f);
+    const char *path = text_member(rq->a, record, "file"), *slash = strrchr(path, '/');
+
+    /* With this code, the client tries the next server. */
+    if (!slash || strcmp(path, before) == 0)
+        return err_say(e, ERR_UNAVAILABLE, "no backup was made: %s",
+                       r < 0 ? e->msg : UNIT " has recorded none");
+    json_set_cstr(*ret, "file", json_cstr(rq->a, slash + 1));
+    json_set_cstr(*ret, "size", json_i64(rq->a, json_get_i64(record, "size", 0)));
+    return 0;
+}
+
+static int check_name(struct fleet *f, const char *name, struct err *e)
+{
+    const char *pattern = text_fmt(&f->a, "stead-%s-*.tar", f->roster.settings.id);
+
+    if (fnmatch(pattern, name, 0) != 0 ||
+        strcmp(name, person_safe_name(&f->a, slice_str(name))) != 0)
+        return err_say(e, ERR_USAGE, "this is not the name of a backup of this fleet");
+    return 0;
+}
+
+int backup_serve_piece(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *name = text_member(rq->a, rq->body, "file");
+    const char *last = text_member(rq->a, report_last_backup(f), "file"),
+               *slash = strrchr(last, '/');
+    const int r = check_name(f, name, e);
+
+    if (r < 0 || !slash)
+        return r ?: err_say(e, ERR_USAGE, "this server has no backup");
+    const char *path = text_fmt(rq->a, "%.*s/%s", (int)(slash - last), last, name);
+    uint8_t *piece = arena_alloc(rq->a, PIECE_BYTES);
+    char *text = arena_alloc(rq->a, base64_encoded_len(PIECE_BYTES));
+    assert(piece && text);
+    cleanup_close int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    const ssize_t n =
+        fd < 0 ? -1 : pread(fd, piece, PIECE_BYTES, json_get_i64(rq->body, "offset", -1));
+    if (n < 0)
+        return err_set(e, -errno, "read %s from within the agent's sandbox", path);
+    base64_encode(piece, (size_t)n, text);
+    json_set_cstr(*ret, "data", json_str(rq->a, slice_of(text, base64_encoded_len((size_t)n))));
+    return 0;
+}
+
+struct download {
+    const char *name;
+    int64_t offset;
+    int fd;
+};
+
+/* Each piece is a task of its own, so that the file's size takes no memory. */
+static int fetch_piece(struct fleet *f, void *download, struct err *e)
+{
+    struct download *d = download;
+    cleanup_fleet struct fleet own;
+    size_t n = 0;
+
+    fleet_init(&own);
+    struct json *body = text_object(&own.a, "file", d->name, NULL), *response = NULL;
+    json_set_cstr(body, "offset", json_i64(&own.a, d->offset));
+    const struct https_request rq =
+        session_request(&own, f->roster.machines, PEOPLE_PATH "download", body);
+    int r = api_send(&own, &rq, &response, e);
+    if (r < 0)
+        return r;
+    const struct slice text = json_get_str(response, "data");
+    uint8_t *piece = arena_alloc(&own.a, base64_decoded_max(text.n));
+    assert(piece);
+    if (base64_decode(text, piece, &n) < 0 || n == 0)
+        return err_say(e, ERR_DATA_DAMAGED, "the server's %s is cut off", d->name);
+    d->offset += (int64_t)n;
+    r = file_write_fd(d->fd, slice_of(piece, n));
+    return r < 0 ? err_set(e, r, "write %s", d->name) : 0;
+}
+
+int backup_remotely(struct fleet *f, const char *dir, struct err *e)
+{
+    cleanup_out_file struct out_file out = {0};
+    struct json *made = NULL;
+    int r = file_make_dirs(AT_FDCWD, dir, 0700);
+
+    if (r < 0 || access(dir, W_OK) < 0)
+        return err_set(e, r ?: -errno, "write to %s", dir);
+    (void)fputs("[1/2] have a server make a backup\n", stderr);
+    r = session_open(f, false, e)
+            ?: session_call(f, "backup", NULL, 2 * MAKE_WAIT_S * 1000, &made, e);
+    const char *name = text_member(&f->a, made, "file"),
+               *path = text_fmt(&f->a, "%s/%s", dir, name);
+    r = r ?: check_name(f, name, e) ?: out_file_open(&out, path, 0600, OUT_FILE_KEEP | OUT_FILE_SEEKABLE, e);
+    if (r < 0)
+        return r;
+    const int64_t size = json_get_i64(made, "size", 0);
+    struct download d = {name, 0, out.fd};
+    fprintf(stderr, "[2/2] download %" PRId64 " bytes from %s, and verify them\n", size,
+            f->roster.machines->name);
+    while (r == 0 && d.offset < size)
+        r = fleet_retry(f, RESUME_WAIT_S, fetch_piece, &d, e);
+    r = r ?: archive_read(&f->a, out.fd, NULL, NULL, &(struct manifest){0}, e) ?: out_file_finish(&out, e);
+    if (r == 0)
+        puts(path);
+    return r;
+}
