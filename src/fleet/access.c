@@ -4,6 +4,7 @@
 #include "fleet/identity.h"
 #include "fleet/registry.h"
 #include "fleet/client/vault.h"
+#include "fleet/remote/grants.h"
 
 #define DESCRIPTION "made by stead init"
 
@@ -111,7 +112,7 @@ int access_set_up_vault(struct fleet *f, struct err *e)
 {
     int r = add_mounts(f, e) ?: add_pki_role(f, identity_find("agent"), e) ?: add_pki_role(f, identity_find("client"), e);
 
-    r = r ?: put_policy(f, "stead-server", server_policy, e);
+    r = r ?: put_policy(f, "stead-server", server_policy, e) ?: grants_add_policies(f, e);
     r = r ?: vault_call(f, "GET", "sys/policies/acl/stead-machines", NULL, NULL, e);
     return r == ERR_NOT_FOUND ? put_policy(f, "stead-machines", machines_policy, e) : r;
 }

@@ -166,7 +166,7 @@ int fleet_set_stage(struct fleet *f, enum stage stage, struct err *e)
     assert(stage_may_follow(f->stage, stage));
     if (stage == STAGE_NONE) {
         f->stage = stage;
-        return fleet_remove_file(STATE_FILE, e) ?: fleet_remove_file(ROSTER_FILE, e);
+        return fleet_remove_file(LOGINS_FILE, e) ?: fleet_remove_file(STATE_FILE, e) ?: fleet_remove_file(ROSTER_FILE, e);
     }
     json_set_cstr(state, "stage", json_cstr(&f->a, stage_names[stage]));
     json_set_cstr(state, "etcd_dir", json_cstr(&f->a, f->etcd_dir));

@@ -11,6 +11,7 @@
 #include "fleet/core/lifecycle.h"
 
 #define ROSTER_FILE        STATE_DIR "/roster.json"
+#define LOGINS_FILE        STATE_DIR "/logins.json"
 #define SECRETS_FILE       STATE_DIR "/secrets.json"
 #define BACKUP_RECORD_FILE STATE_DIR "/backup.json"
 

@@ -53,6 +53,9 @@ int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e);
  * return 0, ERR_UNAVAILABLE, ERR_CONFIG or a failure of https_send. */
 int kubernetes_add_node(struct fleet *f, const struct machine *m, struct err *e);
 int kubernetes_remove_node(struct fleet *f, const struct machine *m, struct err *e);
+/* Sends any request, and fails as they do. The HTTP status also_good is no failure. */
+int kubernetes_request(struct fleet *f, const char *method, const char *path,
+                       const struct json *body, int also_good, struct json **ret, struct err *e);
 /* Deletes the Nodes of the machines that ctx, an older roster, has and the fleet no longer. */
 plan_step kubernetes_remove_old_nodes;
 

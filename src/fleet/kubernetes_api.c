@@ -68,6 +68,13 @@ static int call(struct fleet *f, struct https_request rq, int also_good, struct 
     return err_wrap(e, kube_status_error(e, code, status, *ret), "Kubernetes' %s", rq.path);
 }
 
+int kubernetes_request(struct fleet *f, const char *method, const char *path,
+                       const struct json *body, int also_good, struct json **ret, struct err *e)
+{
+    return call(f, (struct https_request){.method = method, .path = path, .body = body}, also_good,
+                ret, e);
+}
+
 static int create(struct fleet *f, const char *collection, const char *json, struct err *e)
 {
     struct json *body = NULL, *response;

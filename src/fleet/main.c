@@ -4,9 +4,11 @@
 
 #include "base/beside.h"
 #include "base/help.h"
+#include "base/login_dir.h"
 #include "crypto/locked.h"
 #include "fleet/cmd/command.h"
 #include "fleet/client/unit.h"
+#include "fleet/remote/tools.h"
 
 /* clang-format off */
 static const struct command *const commands[] = {
@@ -29,6 +31,9 @@ static const struct command *const commands[] = {
     &command_probe_pod,
     &command_move,
     &command_permit_reboot,
+    &command_login,
+    &command_logout,
+    &command_logs,
     &command_ready,
     &command_remove,
     &command_repair,
@@ -75,17 +80,20 @@ static int run(const struct command *c, const void *options, char **args, struct
     cleanup_close int lock = -1;
 
     fleet_init(&f);
-    const int r = c->anywhere ? 0 : unit_check_system(e);
+    const bool remote = c->run_remote && login_exists();
+    const int r = c->anywhere || remote ? 0 : unit_check_system(e);
     if (r < 0)
-        return r;
-    if (c->exclusive && (lock = fleet_lock("command", 0, e)) < 0)
+        return c->run_remote
+                   ? err_say(e, r, "%s; from outside a fleet, type 'stead login' first", e->msg)
+                   : r;
+    if (c->exclusive && !remote && (lock = fleet_lock("command", 0, e)) < 0)
         return lock;
     if (c->exclusive)
         unit_keep_connection();
     /* Keys pass through this process. Where memory cannot be locked, there are still no core files.
      */
     (void)locked_process(true);
-    return c->run(&f, options, args, e);
+    return (remote ? c->run_remote : c->run)(&f, options, args, e);
 }
 
 static int parse_and_run(const struct command *c, int argc, char **argv, struct err *e)
@@ -140,6 +148,10 @@ int main(int argc, char **argv)
 {
     struct err e = {0};
 
+    if (argc > 1 && tools_exec(argv + 1, &e) < 0) {
+        fprintf(stderr, "stead %s: %s\n", argv[1], e.msg);
+        return 1;
+    }
     umask(022);
     /* tpm_load would set this later, when the agent has threads. */
     setenv("TSS2_LOG", "all+NONE", 0);

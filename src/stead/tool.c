@@ -1,6 +1,7 @@
 #include "stead/tool.h"
 
 #include "base/beside.h"
+#include "base/login_dir.h"
 #include "base/opt.h"
 
 const struct tool fleet_commands[] = {
@@ -8,6 +9,9 @@ const struct tool fleet_commands[] = {
     {"join", "make this machine a server or a worker of a fleet"},
     {"firewall", "print or apply the firewall rules that a fleet needs"},
     {"status", "show the machines of the fleet, and what is wrong"},
+    {"logs", "print the log of a service or a pod from all machines"},
+    {"login", "work on a fleet from outside, as a person with a role"},
+    {"logout", "end your login, or somebody else's"},
     {"doctor", "find what is wrong with this machine, and say what to type"},
     {"repair", "give this machine's services the fleet's settings again"},
     {"move", "tell the fleet that this machine has another address"},
@@ -32,6 +36,7 @@ const struct tool tools[] = {
     {"etcdctl", "its command-line client"},
     {"etcdutl", "offline work on its files"},
     {"vault", "the secrets server and its command line"},
+    {"kubectl", "your kubectl, for the fleet's Kubernetes", "stead-fleet", .is_command = true},
     {"rkt", "pods of verified images, without a daemon"},
     {"confd", "configuration files from their keys and secrets"},
     {"consul-template", "files from secrets and keys, and the program that reads them"},
@@ -91,10 +96,13 @@ static int unknown(const char *name, struct err *e)
 int tool_exec(char **argv, struct err *e)
 {
     static char fleet[] = "stead-fleet", demo[] = "stead-demo";
-    const struct tool *tool = find_in(tools, argv[1]);
+    /* stead-fleet first points these at a server that works. */
+    const bool remote =
+        (strcmp(argv[1], "vault") == 0 || strcmp(argv[1], "etcdctl") == 0) && login_exists();
+    const struct tool *tool = remote ? NULL : find_in(tools, argv[1]);
     cleanup_free char *path = NULL;
 
-    if (find_in(fleet_commands, argv[1]))
+    if (remote || find_in(fleet_commands, argv[1]))
         argv[0] = fleet;
     else if (strcmp(argv[1], "demo") == 0 || strcmp(argv[1], demo) == 0)
         *++argv = demo;

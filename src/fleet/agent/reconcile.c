@@ -9,6 +9,7 @@
 #include "fleet/identity.h"
 #include "fleet/kubernetes.h"
 #include "fleet/membership.h"
+#include "fleet/remote/logins.h"
 #include "fleet/trust/prover.h"
 #include "fleet/registry.h"
 #include "fleet/rights/worker_rights.h"
@@ -221,6 +222,11 @@ static int copy_secrets(struct round *round, struct err *e)
     return config_copy_secrets(round->f, e);
 }
 
+static int expire_logins(struct round *round, struct err *e)
+{
+    return logins_reconcile(round->f, e);
+}
+
 static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_UNSEAL] = unseal,
     [STEP_FOLLOW_CAS] = follow_cas,
@@ -237,6 +243,7 @@ static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_REMOVE_CA_KEY] = remove_ca_key,
     [STEP_NARROW_RIGHTS] = narrow_rights,
     [STEP_COPY_SECRETS] = copy_secrets,
+    [STEP_EXPIRE_LOGINS] = expire_logins,
 };
 
 static unsigned conditions_of(const struct round *round)

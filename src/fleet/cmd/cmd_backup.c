@@ -11,6 +11,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/client/etcd.h"
 #include "fleet/registry.h"
+#include "fleet/remote/backup.h"
 #include "fleet/service.h"
 #include "fleet/backup/snapshot.h"
 #include "fleet/client/unit.h"
@@ -325,11 +326,20 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     return r;
 }
 
+static int run_remote(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+
+    if (o->keep || o->without_quorum)
+        return err_say(e, ERR_USAGE, "--keep and --without-quorum work only on a server");
+    return o->verify ? run(f, o, args, e) : backup_remotely(f, o->dir ?: ".", e);
+}
+
 const struct command command_backup = {
     "backup",
     .help =
         "Saves the fleet's etcd and vault in one file, verifies that, and prints its name. Type "
-        "this on a server; stead-backup.timer does so on each, every six hours.\n\n"
+        "this on a server; stead-backup.timer does so on each, every six hours. After 'stead login', it downloads a new backup to --dir or the current directory.\n\n"
         "The file has etcd's keys in clear, and vault's secrets sealed. 'stead restore' needs it "
         "and the unseal keys.\n\n"
         "With 'stead config set', backup-to or backup-command copies each file off the machine. If "
@@ -339,5 +349,6 @@ const struct command command_backup = {
         "AWS_CA_BUNDLE.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,
+    .run_remote = run_remote,
     .anywhere = true,
 };

@@ -2,6 +2,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/membership.h"
 #include "fleet/plan.h"
+#include "fleet/remote/remove.h"
 
 #define CHECK_WAIT_S     20 /* An election passes within this time, and a new vault gets its vote. */
 #define ALIVE_TIMEOUT_MS 3000
@@ -70,13 +71,21 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     return 0;
 }
 
+static int run_remote(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+
+    return remove_remotely(f, args[0], o->force, o->dry_run, e);
+}
+
 const struct command command_remove = {
     "remove",
     "NAME",
     "Removes a machine that has died from the fleet, and takes away all its rights. It refuses if "
-    "the fleet would lose its quorum. Type this on a server.\n",
+    "the fleet would lose its quorum. Type this on a server, or after 'stead login'.\n",
     COMMAND_OPTIONS(table, struct options),
     .n_arguments = 1,
     .run = run,
+    .run_remote = run_remote,
     .exclusive = true,
 };

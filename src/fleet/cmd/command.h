@@ -14,8 +14,11 @@ struct command {
     const struct opt *options;
     size_t options_size;
     int n_arguments; /* With -1, run checks their number. */
+    int n_arguments; /* -1 means any number. */
     /* options is the struct that the table has filled. Returns an exit status, or a failure. */
     int (*run)(struct fleet *f, const void *options, char **args, struct err *e);
+    /* If set, it runs instead for a user who is logged in, without root or the lock. */
+    int (*run_remote)(struct fleet *f, const void *options, char **args, struct err *e);
     int failure_status; /* If set, the exit status of every failure, also of a usage error. */
     bool exclusive;     /* It changes the machine or the fleet, so only one runs at a time. */
     bool anywhere; /* Some of its uses need neither root nor systemd, so it checks for itself. */
@@ -53,6 +56,9 @@ extern const struct command command_leave;
 extern const struct command command_probe_pod;
 extern const struct command command_move;
 extern const struct command command_permit_reboot;
+extern const struct command command_login;
+extern const struct command command_logout;
+extern const struct command command_logs;
 extern const struct command command_ready;
 extern const struct command command_remove;
 extern const struct command command_repair;

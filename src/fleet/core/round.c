@@ -22,6 +22,7 @@ const struct rule round_rules[] = {
     {STEP_SHARE_SEAL_KEY, SERVING | IF_MEMBER | IF_UNSEALED},
     {STEP_REMOVE_CA_KEY, SERVING | IF_MEMBER},
     {STEP_NARROW_RIGHTS, SERVING | IF_MEMBER},
+    {STEP_EXPIRE_LOGINS, SERVING | IF_MEMBER},
     {STEP_END},
 };
 /* clang-format on */

@@ -68,6 +68,7 @@ enum step {
     STEP_ADVANCE_UPDATE,
     STEP_NARROW_RIGHTS,
     STEP_COPY_SECRETS,
+    STEP_EXPIRE_LOGINS,
     /* A server admits and removes another machine with these (cluster.h). */
     STEP_ADD_RECORD,
     STEP_GRANT_ETCD,

@@ -123,7 +123,7 @@ static int read_tail(struct fleet *f, const char *path, const char **ret, struct
     return 0;
 }
 
-int pod_read_log(struct fleet *f, const char *uuid, const char *app, const char **ret,
+int pod_log_path(struct fleet *f, const char *uuid, const char *app, const char **ret,
                  struct err *e)
 {
     struct json *manifest = NULL;
@@ -134,11 +134,19 @@ int pod_read_log(struct fleet *f, const char *uuid, const char *app, const char 
         return r;
     json_each (one, json_get(manifest, "apps")) {
         const struct slice elsewhere = annotation(one, "stead/log-path");
-        if (slice_eq_str(json_get_str(one, "name"), app))
-            return read_tail(f,
-                             elsewhere.n ? text_copy(&f->a, elsewhere)
-                                         : pod_file(f, uuid, text_fmt(&f->a, "logs/%s", app)),
-                             ret, e);
+        if (slice_eq_str(json_get_str(one, "name"), app)) {
+            *ret = elsewhere.n ? text_copy(&f->a, elsewhere)
+                               : pod_file(f, uuid, text_fmt(&f->a, "logs/%s", app));
+            return 0;
+        }
     }
     return err_say(e, ERR_USAGE, "this machine has no such pod or app");
+}
+
+int pod_read_log(struct fleet *f, const char *uuid, const char *app, const char **ret,
+                 struct err *e)
+{
+    const char *path = "";
+
+    return pod_log_path(f, uuid, app, &path, e) ?: read_tail(f, path, ret, e);
 }
