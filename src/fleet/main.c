@@ -6,8 +6,8 @@
 #include "base/help.h"
 #include "base/login_dir.h"
 #include "crypto/locked.h"
-#include "fleet/cmd/command.h"
 #include "fleet/client/unit.h"
+#include "fleet/cmd/command.h"
 #include "fleet/remote/tools.h"
 
 /* clang-format off */

@@ -2,8 +2,8 @@
 #include "fleet/agent/agent_internal.h"
 
 #include "base/rng.h"
-#include "fleet/ca.h"
 #include "fleet/agent/reconcile.h"
+#include "fleet/pki/ca.h"
 
 /* A machine that is refused leaves its TPM to others most of the time. */
 #define PAUSE_MIN_MS UINT64_C(500)

@@ -7,9 +7,9 @@
 #include "fleet/agent/agent_internal.h"
 
 #include "base/log.h"
-#include "fleet/cert.h"
 #include "fleet/client/etcd.h"
-#include "fleet/identity.h"
+#include "fleet/core/identity.h"
+#include "fleet/pki/cert.h"
 #include "wire/pb/status_disk.h"
 
 /* These are the proxy's penalties. A member with a full disk still serves reads and watches. */

@@ -3,7 +3,7 @@
 
 #include "base/log.h"
 #include "fleet/client/api.h"
-#include "fleet/cert.h"
+#include "fleet/pki/cert.h"
 #include "fleet/remote/requests.h"
 
 /* One client cannot fill a queue. A machine has at most a round and a few commands under way. */

@@ -10,11 +10,11 @@
 
 #include "base/clock.h"
 #include "base/metrics.h"
-#include "fleet/cert.h"
-#include "fleet/identity.h"
+#include "fleet/core/identity.h"
+#include "fleet/pki/cert.h"
 #include "fleet/status/report.h"
-#include "fleet/update/rollout.h"
 #include "fleet/trust/trust.h"
+#include "fleet/update/rollout.h"
 
 #define SCRAPER_NAME "stead-metrics"
 #define SCRAPES_MAX  16 /* So many may wait for one page, which is enough for a few scrapers. */

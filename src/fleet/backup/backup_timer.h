@@ -6,7 +6,7 @@
 #ifndef FLEET_BACKUP_TIMER_H
 #define FLEET_BACKUP_TIMER_H
 
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 #define BACKUP_TIMER "stead-backup.timer"
 

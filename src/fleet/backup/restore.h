@@ -11,7 +11,7 @@
 #define FLEET_RESTORE_H
 
 #include "fleet/backup/archive.h"
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 struct restoring {
     const char *path;

@@ -10,8 +10,8 @@
 #define FLEET_API_H
 
 #include "fleet/client/https.h"
+#include "fleet/core/identity.h"
 
-#define AGENT_COMMON_NAME "stead-agent"
 /* Longer than the agent's own waits for etcd and vault, so that its reason arrives. */
 #define API_TIMEOUT_MS 20000
 /* Logs and plots are asked for again, so a machine that hangs should soon free its thread. */

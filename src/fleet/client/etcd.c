@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "etcd-client/client_check.h"
-#include "fleet/identity.h"
-#include "fleet/registry.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/identity.h"
 #include "wire/etcd_range.h"
 
 #define CLIENT_FILE PKI_DIR "/client.pem"

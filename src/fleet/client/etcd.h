@@ -9,8 +9,8 @@
 #define FLEET_ETCD_H
 
 #include "etcd-client/kv.h"
-#include "fleet/fleet.h"
 #include "fleet/core/quorum.h"
+#include "fleet/fleet.h"
 #include "wire/pb/pb.h"
 #include "wire/pb/rpc.pb-c.h"
 

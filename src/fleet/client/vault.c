@@ -1,10 +1,10 @@
 #include "fleet/client/vault.h"
 
 #include "cli/ask.h"
-#include "fleet/cert.h"
 #include "fleet/client/https.h"
-#include "fleet/identity.h"
+#include "fleet/core/identity.h"
 #include "fleet/core/token.h"
+#include "fleet/pki/cert.h"
 
 #define TIMEOUT_MS       10000 /* vault waits up to 7.5 s for etcd. */
 #define PROBE_TIMEOUT_MS 1500

@@ -7,8 +7,8 @@
 #ifndef FLEET_VAULT_H
 #define FLEET_VAULT_H
 
-#include "fleet/fleet.h"
 #include "fleet/core/quorum.h"
+#include "fleet/fleet.h"
 
 #define VAULT_UNIT  "stead-vault"
 #define VAULT_AUTH  "auth/stead"

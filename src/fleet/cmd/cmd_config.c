@@ -2,12 +2,12 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "cli/ask.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/config/apply.h"
 #include "fleet/config/files.h"
 #include "fleet/config/store.h"
 #include "fleet/config/trial.h"
-#include "fleet/registry.h"
 #include "fleet/rights/worker_rights.h"
 
 #define DEFAULT_TIMEOUT_S 120

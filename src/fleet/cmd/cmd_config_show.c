@@ -1,8 +1,8 @@
 /* stead config get and list. */
+#include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/config/service_keys.h"
 #include "fleet/config/store.h"
-#include "fleet/registry.h"
 
 struct options {
     char *role;

@@ -2,11 +2,11 @@
 #include <sys/timex.h>
 
 #include "fleet/client/api.h"
-#include "fleet/cert.h"
-#include "fleet/cmd/command.h"
-#include "fleet/status/doctor.h"
 #include "fleet/client/host.h"
-#include "fleet/identity.h"
+#include "fleet/cmd/command.h"
+#include "fleet/core/identity.h"
+#include "fleet/pki/cert.h"
+#include "fleet/status/doctor.h"
 #include "fleet/status/probe.h"
 #include "fleet/status/status.h"
 

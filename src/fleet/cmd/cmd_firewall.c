@@ -3,9 +3,9 @@
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
 #include "fleet/cmd/command.h"
-#include "fleet/firewall/script.h"
-#include "fleet/service.h"
 #include "fleet/core/pod_network.h"
+#include "fleet/firewall/script.h"
+#include "fleet/machine/service.h"
 
 #define FLANNEL_STATE    "/var/lib/stead-flannel/state.json"
 #define LISTENERS_PREFIX "vulcand/listeners/"

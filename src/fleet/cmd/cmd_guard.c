@@ -1,5 +1,5 @@
 #include "fleet/cmd/command.h"
-#include "fleet/guard.h"
+#include "fleet/machine/guard.h"
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {

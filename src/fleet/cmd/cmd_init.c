@@ -1,16 +1,16 @@
 #include <sys/socket.h>
 
 #include "base/clock.h"
-#include "fleet/cmd/command.h"
 #include "fleet/client/host.h"
+#include "fleet/cmd/command.h"
 #include "fleet/cmd/invite.h"
-#include "fleet/kubernetes.h"
-#include "fleet/service.h"
-#include "fleet/standalone.h"
 #include "fleet/core/address.h"
 #include "fleet/core/pod_network.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/converge.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
 #include "net/ip.h"
-#include "fleet/converge.h"
 
 #define DEFAULT_CERT_TTL_S (INT64_C(9) * 24 * 3600)
 #define DEFAULT_KEY_SHARES 5

@@ -1,12 +1,12 @@
 
 #include "cli/ask.h"
-#include "fleet/cmd/command.h"
 #include "fleet/client/host.h"
-#include "fleet/kubernetes.h"
-#include "fleet/service.h"
-#include "fleet/standalone.h"
-#include "fleet/converge.h"
+#include "fleet/cmd/command.h"
 #include "fleet/core/address.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/converge.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
 
 struct options {
     char *name, *address, *kubernetes;

@@ -1,6 +1,6 @@
 #include "fleet/cmd/command.h"
-#include "fleet/standalone.h"
-#include "fleet/converge.h"
+#include "fleet/machine/converge.h"
+#include "fleet/machine/standalone.h"
 
 struct options {
     bool local, end_fleet, dry_run;

@@ -5,16 +5,16 @@
  * refuse cannot pass for its original. The only voter has nobody to ask: it starts etcd and vault
  * at the new address, and registers it itself.
  */
-#include "fleet/ca.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/host.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
+#include "fleet/machine/service.h"
 #include "fleet/network/move.h"
 #include "fleet/network/move_files.h"
-#include "fleet/service.h"
+#include "fleet/pki/ca.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/prover.h"
 

@@ -9,7 +9,7 @@
 #include "base/notify.h"
 #include "base/process.h"
 #include "fleet/cmd/command.h"
-#include "fleet/found.h"
+#include "fleet/machine/found.h"
 #include "fleet/status/probe_pod.h"
 #include "net/subnet_env.h"
 

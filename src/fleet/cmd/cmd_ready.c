@@ -1,9 +1,9 @@
 #include "base/clock.h"
+#include "fleet/cluster/membership.h"
 #include "fleet/cmd/command.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/report.h"
 #include "fleet/update/updater.h"
-#include "fleet/membership.h"
 
 struct options {
     uint64_t wait_ns;

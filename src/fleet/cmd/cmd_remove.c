@@ -1,7 +1,7 @@
 #include "fleet/client/api.h"
+#include "fleet/cluster/membership.h"
 #include "fleet/cmd/command.h"
-#include "fleet/membership.h"
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 #include "fleet/remote/remove.h"
 
 #define CHECK_WAIT_S     20 /* An election passes within this time, and a new vault gets its vote. */

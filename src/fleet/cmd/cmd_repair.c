@@ -1,8 +1,8 @@
 #include "fleet/cmd/command.h"
-#include "fleet/guard.h"
-#include "fleet/service.h"
-#include "fleet/standalone.h"
-#include "fleet/converge.h"
+#include "fleet/machine/converge.h"
+#include "fleet/machine/guard.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
 
 struct options {
     bool dry_run;

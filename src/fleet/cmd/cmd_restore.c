@@ -2,17 +2,17 @@
 #include <poll.h>
 
 #include "base/clock.h"
-#include "fleet/client/api.h"
 #include "fleet/backup/offsite.h"
-#include "fleet/ca.h"
-#include "fleet/cmd/command.h"
+#include "fleet/client/api.h"
 #include "fleet/client/host.h"
+#include "fleet/cmd/command.h"
 #include "fleet/cmd/invite.h"
-#include "fleet/kubernetes.h"
-#include "fleet/service.h"
-#include "fleet/standalone.h"
-#include "fleet/converge.h"
 #include "fleet/core/address.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/converge.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
+#include "fleet/pki/ca.h"
 
 #define PROBE_MS         1500 /* It allows for one lost packet. */
 #define HELLO_TIMEOUT_MS 5000

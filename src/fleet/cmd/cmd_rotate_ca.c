@@ -5,13 +5,13 @@
  *     old_issuer is set     ca is new and old    All machines get certificates from it.
  *     neither is set        ca is new            The old CA is no longer trusted.
  */
-#include "fleet/ca.h"
-#include "fleet/cmd/command.h"
-#include "fleet/identity.h"
-#include "fleet/plan.h"
-#include "fleet/registry.h"
-#include "fleet/status/report.h"
 #include "fleet/client/vault.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/cmd/command.h"
+#include "fleet/core/identity.h"
+#include "fleet/machine/plan.h"
+#include "fleet/pki/ca.h"
+#include "fleet/status/report.h"
 
 struct options {
     bool dry_run;

@@ -3,10 +3,10 @@
 #include "base/clock.h"
 #include "base/login_dir.h"
 #include "fleet/cmd/command.h"
+#include "fleet/cmd/web.h"
 #include "fleet/monitor/scrape.h"
 #include "fleet/remote/session.h"
 #include "fleet/status/status_look.h"
-#include "fleet/cmd/web.h"
 
 #define EXIT_UNKNOWN 3 /* as for the plugins of Nagios */
 #define PORT_WEB     "2394"

@@ -1,8 +1,8 @@
 #include "base/clock.h"
 #include "base/login_dir.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/cmd/invite.h"
-#include "fleet/registry.h"
 #include "fleet/remote/session.h"
 
 #define TTL_MAX_S (INT64_C(30) * 24 * 3600)

@@ -2,9 +2,9 @@
 #include "base/rfc3339.h"
 #include "base/utf8.h"
 #include "cli/text_table.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
-#include "fleet/registry.h"
 
 #define SUBCOMMANDS "learn|admit|sign|check|apply|machines"
 

@@ -1,6 +1,6 @@
-#include "fleet/update/admission.h"
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
+#include "fleet/update/admission.h"
 #include "fleet/update/release_source.h"
 
 struct options {

@@ -1,10 +1,10 @@
-#include "fleet/ca.h"
-#include "fleet/cmd/command.h"
 #include "fleet/client/etcd.h"
-#include "fleet/identity.h"
-#include "fleet/trust/policy_file.h"
-#include "fleet/registry.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/cmd/command.h"
+#include "fleet/core/identity.h"
+#include "fleet/pki/ca.h"
 #include "fleet/status/report.h"
+#include "fleet/trust/policy_file.h"
 #include "fleet/trust/trust.h"
 
 #define WAIT_S 30 /* An election of etcd or vault passes within this time. */

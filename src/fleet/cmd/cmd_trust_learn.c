@@ -1,9 +1,9 @@
 #include "base/utf8.h"
 #include "crypto/x509/read.h"
-#include "fleet/update/admission.h"
+#include "fleet/client/unit.h"
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
-#include "fleet/client/unit.h"
+#include "fleet/update/admission.h"
 
 struct options {
     char *release, *pcrs, *role, *ek_ca, *tpm, *event_log;

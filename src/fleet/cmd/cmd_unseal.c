@@ -1,8 +1,8 @@
+#include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
+#include "fleet/core/cluster.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
-#include "fleet/client/vault.h"
-#include "fleet/core/cluster.h"
 
 #define START_WAIT_S  30 /* After a power cut, vault listens only once etcd has a quorum. */
 #define ACTIVE_WAIT_S 30

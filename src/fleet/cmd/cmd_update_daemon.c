@@ -9,11 +9,11 @@
 #include "base/log.h"
 #include "base/notify.h"
 #include "fleet/client/api.h"
+#include "fleet/client/unit.h"
 #include "fleet/cmd/command.h"
-#include "fleet/reboots.h"
+#include "fleet/machine/reboots.h"
 #include "fleet/status/report.h"
 #include "fleet/update/rollout_server.h"
-#include "fleet/client/unit.h"
 #include "fleet/update/updater.h"
 
 /* systemd refuses to start a health check more than five times in ten seconds. */

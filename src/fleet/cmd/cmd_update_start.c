@@ -1,7 +1,7 @@
 /* stead update start and stop. */
 #include "base/clock.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
-#include "fleet/registry.h"
 #include "fleet/update/release_source.h"
 #include "fleet/update/rollout_server.h"
 #include "fleet/update/updater.h"

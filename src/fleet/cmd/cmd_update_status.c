@@ -1,7 +1,7 @@
 /* stead update status. */
 #include "cli/text_table.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
-#include "fleet/registry.h"
 #include "fleet/update/updater.h"
 
 struct options {

@@ -2,7 +2,7 @@
 #include "fleet/client/api.h"
 #include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 #include "fleet/update/rolling.h"
 
 struct options {

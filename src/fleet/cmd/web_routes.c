@@ -3,9 +3,9 @@
 #include "base/login_dir.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
+#include "fleet/cmd/web.h"
 #include "fleet/remote/session.h"
 #include "fleet/status/status_look.h"
-#include "fleet/cmd/web.h"
 #include "wire/pb/pb_json.h"
 
 /* After this time a watch responds without events, which tells the page that etcd is still there.

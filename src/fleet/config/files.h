@@ -9,7 +9,7 @@
 #define FLEET_CONFIG_FILES_H
 
 #include "fleet/config/service_keys.h"
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 
 /* Gives the lines that the fleet's settings have for this machine's file of that row, or "". */
 int config_wanted_lines(struct fleet *f, const struct service *file, const char **ret,

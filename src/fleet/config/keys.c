@@ -2,11 +2,11 @@
 
 #include "base/opt.h"
 #include "base/utf8.h"
-#include "fleet/config/service_keys.h"
-#include "fleet/core/window.h"
 #include "fleet/backup/offsite.h"
 #include "fleet/backup/s3_name.h"
+#include "fleet/config/service_keys.h"
 #include "fleet/core/names.h"
+#include "fleet/core/window.h"
 #include "fleet/monitor/webhook.h"
 #include "fleet/rights/worker_rights.h"
 

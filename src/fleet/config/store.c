@@ -3,7 +3,7 @@
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/vault.h"
-#include "fleet/registry.h"
+#include "fleet/cluster/registry.h"
 
 #define SECRET_PATH   VAULT_STORE "/config/%s"
 #define VERSION_BYTES 8

@@ -7,7 +7,7 @@
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
 #include "fleet/config/files.h"
-#include "fleet/standalone.h"
+#include "fleet/machine/standalone.h"
 #include "fleet/update/rolling.h"
 #include "wire/pb/status_overhead.h"
 

@@ -10,8 +10,8 @@
 #ifndef FLEET_CLUSTER_H
 #define FLEET_CLUSTER_H
 
-#include "fleet/core/quorum.h"
 #include "fleet/core/lifecycle.h"
+#include "fleet/core/quorum.h"
 
 /* What one server has just observed. The decisions use it up: they change the members' flags. */
 struct cluster {

@@ -4,8 +4,8 @@
 
 #include <cmocka.h>
 
-#include "fleet/identity.h"
 #include "fleet/core/address.h"
+#include "fleet/core/identity.h"
 #include "fleet/core/pod_network.h"
 
 static struct arena a;

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "fleet/identity.h"
 #include "fleet/agent/routes.h"
+#include "fleet/core/identity.h"
 #include "fleet/core/token.h"
 
 #define HALF(x) x x x x x x x x x x x x x x x x x x x x x x x x x x x x x x x x

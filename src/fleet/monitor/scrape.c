@@ -4,8 +4,8 @@
 #include "base/metrics.h"
 #include "etcd-client/client_http.h"
 #include "fleet/client/unit.h"
+#include "fleet/core/identity.h"
 #include "fleet/core/merge.h"
-#include "fleet/identity.h"
 #include "io/tls.h"
 
 #define TIMEOUT_NS       (4 * NS_PER_S) /* Prometheus waits for 10 s, and vulcand has two tries. */

@@ -4,11 +4,11 @@
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
-#include "fleet/kubernetes.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/core/address.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/service.h"
 #include "fleet/network/move_files.h"
-#include "fleet/registry.h"
-#include "fleet/service.h"
 #include "fleet/rights/ownership.h"
 
 #define SUBNET_TTL_S     (INT64_C(24) * 3600) /* flanneld's default */

@@ -4,7 +4,7 @@
 
 #include "base/file.h"
 #include "fleet/core/address.h"
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 #include "wire/config/hcl.h"
 
 #define MOVED_FROM   "moved_from"

@@ -7,7 +7,7 @@
 #ifndef FLEET_MOVE_FILES_H
 #define FLEET_MOVE_FILES_H
 
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 /* With it, etcd connects to its peers from the address that its certificate names. The feature gate
  * of that meaning would replace the operator's gates. */

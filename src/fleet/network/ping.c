@@ -4,8 +4,8 @@
 #include <poll.h>
 
 #include "base/clock.h"
-#include "fleet/core/fleet_limits.h"
 #include "fleet/core/address.h"
+#include "fleet/core/fleet_limits.h"
 
 #define FIRST_WAIT_NS (300 * NS_PER_MS)
 #define ATTEMPTS      3

@@ -11,10 +11,11 @@
 #include "fleet/remote/session.h"
 #include "fleet/status/report.h"
 
-#define UNIT          "stead-backup"
-#define MAKE_WAIT_S   1800 /* It allows for etcd's largest quota on a slow disk. */
-#define RESUME_WAIT_S 60   /* A download outlasts a restart of the agent, or a change of networks. \
-                            */
+#define UNIT        "stead-backup"
+#define MAKE_WAIT_S 1800 /* It allows for etcd's largest quota on a slow disk. */
+#define RESUME_WAIT_S                                                                              \
+    60 /* A download outlasts a restart of the agent, or a change of networks.                     \
+        */
 /* The agent holds a piece four times over, in locked memory. */
 #define PIECE_BYTES ((size_t)1024 * 1024)
 

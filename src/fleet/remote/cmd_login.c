@@ -5,10 +5,10 @@
 #include "base/login_dir.h"
 #include "base/rfc3339.h"
 #include "cli/ask.h"
-#include "fleet/cert.h"
 #include "fleet/client/host.h"
 #include "fleet/cmd/command.h"
 #include "fleet/core/token.h"
+#include "fleet/pki/cert.h"
 #include "fleet/remote/credentials.h"
 #include "fleet/remote/requests.h"
 

@@ -7,9 +7,9 @@
 #include "base/rfc3339.h"
 #include "base/utf8.h"
 #include "fleet/cmd/command.h"
+#include "fleet/machine/service.h"
 #include "fleet/remote/logs.h"
 #include "fleet/remote/session.h"
-#include "fleet/service.h"
 
 #define LINES_DEFAULT 100
 #define THREADS_MAX   16 /* A server relays twice as many requests of one address. */

@@ -1,7 +1,7 @@
 /* The exchange of a token of vault for a login, on a server. */
 #include "base/rfc3339.h"
-#include "fleet/cert.h"
 #include "fleet/client/vault.h"
+#include "fleet/pki/cert.h"
 #include "fleet/remote/audit.h"
 #include "fleet/remote/grants.h"
 #include "fleet/remote/logins.h"

@@ -2,8 +2,8 @@
 
 #include "fleet/client/etcd.h"
 #include "fleet/client/vault.h"
-#include "fleet/identity.h"
-#include "fleet/kubernetes.h"
+#include "fleet/core/identity.h"
+#include "fleet/kubernetes/kubernetes.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
 /* Elsewhere, the role edit can run a privileged pod on a server, or act as one of kube-system's

@@ -1,7 +1,7 @@
 #include "fleet/remote/logins.h"
 
-#include "fleet/cert.h"
 #include "fleet/client/etcd.h"
+#include "fleet/pki/cert.h"
 #include "fleet/remote/grants.h"
 
 #define PREFIX       "/stead/logins/"

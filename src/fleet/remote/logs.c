@@ -3,7 +3,7 @@
 #include <fnmatch.h>
 #include <glob.h>
 
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 #include "fleet/status/pods.h"
 
 /* A pod that has exited stays here until it is collected, so its last lines are read too. */

@@ -1,7 +1,7 @@
 #include "fleet/remote/remove.h"
 
 #include "fleet/client/etcd.h"
-#include "fleet/membership.h"
+#include "fleet/cluster/membership.h"
 #include "fleet/remote/session.h"
 
 #define WAIT_S           20 /* An election passes within this time, and a new vault gets its vote. */

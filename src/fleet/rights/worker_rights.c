@@ -1,8 +1,8 @@
 #include "fleet/rights/worker_rights.h"
 
 #include "fleet/client/etcd.h"
-#include "fleet/identity.h"
-#include "fleet/registry.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/identity.h"
 #include "fleet/rights/owned_keys.h"
 #include "wire/etcd_owners.h"
 

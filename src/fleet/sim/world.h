@@ -8,11 +8,11 @@
 #define FLEET_SIM_WORLD_H
 
 #include "fleet/core/cluster.h"
+#include "fleet/core/identity.h"
 #include "fleet/core/lifecycle.h"
-#include "fleet/identity.h"
+#include "fleet/core/turn.h"
 #include "fleet/sim/life.h"
 #include "fleet/sim/sim.h"
-#include "fleet/core/turn.h"
 
 #define KEYS_MAX                                                                                   \
     16384         /* Each join makes a key, and each restore may make all workers join again. */

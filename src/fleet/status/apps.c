@@ -2,8 +2,8 @@
 
 #include "base/clock.h"
 #include "fleet/client/unit.h"
-#include "fleet/kubernetes.h"
-#include "fleet/service.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/service.h"
 #include "fleet/status/pods.h"
 
 /* With 1,000 Nodes, the API servers get 33 requests a second, which their caches serve. */

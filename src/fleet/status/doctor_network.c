@@ -9,9 +9,9 @@
 #include <linux/netfilter/nfnetlink.h>
 
 #include "base/clock.h"
-#include "fleet/status/status.h"
 #include "fleet/core/address.h"
 #include "fleet/network/ping.h"
+#include "fleet/status/status.h"
 #include "net/nft.h"
 #include "net/subnet_env.h"
 

@@ -4,7 +4,7 @@
 #include <poll.h>
 
 #include "fleet/client/api.h"
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 #include "fleet/status/probe_pod.h"
 #include "net/subnet_env.h"
 #include "wire/dns/message.h"

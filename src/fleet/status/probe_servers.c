@@ -7,7 +7,7 @@
 #include "fleet/client/https.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 #include "fleet/status/report.h"
 
 #define SECRET_FILE RUN_DIR "/probe-secret.json"

@@ -5,7 +5,7 @@
 #include <stdatomic.h>
 
 #include "fleet/client/api.h"
-#include "fleet/guard.h"
+#include "fleet/machine/guard.h"
 
 /* A machine that is off takes a thread for 1.5 s, so 1,000 of them take 12 s. */
 #define THREADS_MAX 128

@@ -5,7 +5,7 @@
 #include "etcd-client/client_http.h"
 #include "etcd-client/kv.h"
 #include "fleet/client/https.h"
-#include "fleet/identity.h"
+#include "fleet/core/identity.h"
 
 /* The proxy passes each attempt on to the next server, and two of five may hang. All attempts at
  * one service fit into the time that `stead status` waits for a report. */

@@ -2,8 +2,8 @@
 
 #include <fnmatch.h>
 
-#include "fleet/cert.h"
 #include "fleet/client/etcd.h"
+#include "fleet/pki/cert.h"
 
 static void read_semaphores(struct fleet *f, struct fleet *reader, struct status_input *in)
 {

@@ -3,8 +3,8 @@
 
 #include <fnmatch.h>
 
-#include "fleet/identity.h"
 #include "fleet/config/files.h"
+#include "fleet/core/identity.h"
 
 #define WORD_MAX 16 /* bytes of a foreign text in a column */
 /* An honest machine has fewer problems, and no machine runs as many pods. */

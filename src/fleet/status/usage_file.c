@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "fleet/status/pods.h"
 #include "fleet/core/usage.h"
+#include "fleet/status/pods.h"
 
 #define USAGE_FILE RUN_DIR "/usage.json"
 /* Kubernetes allows 110 by default. With an hour of samples, so many fit into RESPONSE_MAX. */

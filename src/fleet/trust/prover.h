@@ -7,8 +7,8 @@
 #ifndef FLEET_PROVER_H
 #define FLEET_PROVER_H
 
-#include "fleet/trust/attestation.h"
 #include "fleet/client/https.h"
+#include "fleet/trust/attestation.h"
 
 /* If this symbolic link exists, it names the machine's TPM in place of TPM_DEVICE_DEFAULT. */
 #define TPM_LINK "/etc/stead/tpm"

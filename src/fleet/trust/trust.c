@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "fleet/client/api.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/trust/prover.h"
-#include "fleet/registry.h"
 
 static bool is_current(struct fleet *f, const char *text)
 {

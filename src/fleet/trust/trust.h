@@ -8,8 +8,8 @@
 #ifndef FLEET_TRUST_H
 #define FLEET_TRUST_H
 
-#include "fleet/trust/attestation.h"
 #include "fleet/fleet.h"
+#include "fleet/trust/attestation.h"
 
 /* Reads and verifies the policy that f's settings name. A fleet without one has an empty policy,
  * which requires nothing and lists no TPM. Returns what tpm_policy_read does, or etcd's failure. */

@@ -9,8 +9,8 @@
 #ifndef FLEET_ROLLOUT_H
 #define FLEET_ROLLOUT_H
 
-#include "fleet/update/release.h"
 #include "fleet/core/roster.h"
+#include "fleet/update/release.h"
 
 #define ROLLOUT_SOURCE_MAX 1024
 #define ROLLOUT_REASON_MAX 200 /* It is part of the roster, once for each machine. */

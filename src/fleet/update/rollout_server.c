@@ -1,10 +1,10 @@
 #include "fleet/update/rollout_server.h"
 
 #include "base/log.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/core/window.h"
-#include "fleet/update/admission.h"
-#include "fleet/registry.h"
 #include "fleet/trust/trust.h"
+#include "fleet/update/admission.h"
 
 int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struct machine *m,
                            struct tpm_policy **policy, struct err *e)

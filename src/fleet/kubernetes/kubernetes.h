@@ -9,7 +9,7 @@
 #ifndef FLEET_KUBERNETES_H
 #define FLEET_KUBERNETES_H
 
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 /* Sets f->kubernetes_dir to dir. With NULL it stays, or else becomes the founder's. Then it checks
  * that for the programs of this machine's role, and the address and the fleet's settings for what

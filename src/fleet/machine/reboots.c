@@ -1,4 +1,4 @@
-#include "fleet/reboots.h"
+#include "fleet/machine/reboots.h"
 
 #include "fleet/core/merge.h"
 #include "fleet/core/window.h"

@@ -9,7 +9,7 @@
 #define FLEET_SERVICE_H
 
 #include "fleet/core/merge.h"
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 struct service {
     const char *name;

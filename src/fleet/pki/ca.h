@@ -7,7 +7,7 @@
 #ifndef FLEET_CA_H
 #define FLEET_CA_H
 
-#include "fleet/cert.h"
+#include "fleet/pki/cert.h"
 
 #define CA_KEY_FILE STATE_DIR "/ca-key.pem"
 

@@ -8,8 +8,8 @@
 #define FLEET_CERT_H
 
 #include "crypto/x509/read.h"
+#include "fleet/core/identity.h"
 #include "fleet/fleet.h"
-#include "fleet/identity.h"
 
 /* Makes a key with a self-signed certificate that does not end, as the text of MACHINE_FILE, and
  * sets f->self.key. Nothing is written. */

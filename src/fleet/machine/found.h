@@ -4,7 +4,7 @@
 #ifndef FLEET_FOUND_H
 #define FLEET_FOUND_H
 
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 struct founding {
     unsigned shares, threshold; /* Of a vault that has no data yet. */

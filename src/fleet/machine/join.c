@@ -1,13 +1,13 @@
-#include "fleet/join.h"
+#include "fleet/machine/join.h"
 
 #include <sys/mman.h>
 
 #include "base/file.h"
-#include "fleet/ca.h"
 #include "fleet/client/api.h"
-#include "fleet/service.h"
-#include "fleet/trust/prover.h"
+#include "fleet/machine/service.h"
+#include "fleet/pki/ca.h"
 #include "fleet/rights/worker_rights.h"
+#include "fleet/trust/prover.h"
 
 #define HELLO_TIMEOUT_MS 10000
 #define CHECK_WAIT_S     30 /* The server may be busy with many other machines. */

@@ -1,15 +1,15 @@
-#include "fleet/guard.h"
+#include "fleet/machine/guard.h"
 
 #include <dirent.h>
 #include <fnmatch.h>
 
 #include "base/file.h"
 #include "fleet/client/etcd.h"
-#include "fleet/network/move_files.h"
-#include "fleet/service.h"
-#include "fleet/standalone.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
+#include "fleet/network/move_files.h"
 #include "wire/config/hcl.h"
 
 #define FINDING_FILE  RUN_DIR "/%s-finding"

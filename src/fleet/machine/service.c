@@ -1,11 +1,11 @@
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 
 #include <sys/stat.h>
 
-#include "fleet/cert.h"
 #include "fleet/client/host.h"
 #include "fleet/client/unit.h"
 #include "fleet/config/files.h"
+#include "fleet/pki/cert.h"
 
 const struct service *service_find(const char *name)
 {

@@ -1,8 +1,8 @@
 /* The fleet's requests to Kubernetes' API servers. */
-#include "fleet/kubernetes.h"
+#include "fleet/kubernetes/kubernetes.h"
 
 #include "fleet/client/https.h"
-#include "fleet/identity.h"
+#include "fleet/core/identity.h"
 #include "kube/api.h"
 
 #define TIMEOUT_MS 10000

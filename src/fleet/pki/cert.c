@@ -1,4 +1,4 @@
-#include "fleet/cert.h"
+#include "fleet/pki/cert.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -8,11 +8,11 @@
 #include "crypto/pem.h"
 #include "crypto/pkey.h"
 #include "crypto/x509/issue.h"
-#include "fleet/ca.h"
-#include "fleet/status/status.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
 #include "fleet/core/address.h"
+#include "fleet/pki/ca.h"
+#include "fleet/status/status.h"
 
 #define NO_END_S     INT64_C(253402300799) /* 99991231235959Z, as RFC 5280, 4.1.2.5, has it. */
 #define LOCK_WAIT_MS 60000                 /* The holder may be asking several servers. */

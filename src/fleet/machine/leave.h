@@ -4,7 +4,7 @@
 #ifndef FLEET_LEAVE_H
 #define FLEET_LEAVE_H
 
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 /* Asks whether a server would remove this machine. Returns 0, or a failure of api.h. */
 int leave_check(struct fleet *f, struct err *e);

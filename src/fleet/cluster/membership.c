@@ -1,11 +1,11 @@
-#include "fleet/membership.h"
+#include "fleet/cluster/membership.h"
 
-#include "fleet/access.h"
 #include "fleet/client/etcd.h"
-#include "fleet/kubernetes.h"
-#include "fleet/registry.h"
 #include "fleet/client/vault.h"
+#include "fleet/cluster/access.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/core/cluster.h"
+#include "fleet/kubernetes/kubernetes.h"
 #include "fleet/status/report.h"
 
 #define STEP_DOWN_WAIT_S 5 /* vault gives its requests two seconds to end. */

@@ -1,4 +1,4 @@
-#include "fleet/registry.h"
+#include "fleet/cluster/registry.h"
 
 #include "crypto/x509/read.h"
 #include "fleet/client/etcd.h"

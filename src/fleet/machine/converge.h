@@ -5,8 +5,8 @@
 #define FLEET_CONVERGE_H
 
 #include "fleet/backup/restore.h"
-#include "fleet/found.h"
-#include "fleet/join.h"
+#include "fleet/machine/found.h"
+#include "fleet/machine/join.h"
 
 struct goal {
     struct wanted wanted;

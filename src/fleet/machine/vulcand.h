@@ -11,7 +11,7 @@
 #ifndef FLEET_VULCAND_H
 #define FLEET_VULCAND_H
 
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 #define SEAL_KEY_FILE PKI_DIR "/vulcand-seal.key" /* the default of vulcand's -sealKeyFile */
 

@@ -1,17 +1,17 @@
-#include "fleet/found.h"
+#include "fleet/machine/found.h"
 
 #include <signal.h>
 
 #include "base/file.h"
-#include "fleet/access.h"
-#include "fleet/ca.h"
 #include "fleet/client/etcd.h"
-#include "fleet/identity.h"
-#include "fleet/monitor/audit_log.h"
-#include "fleet/registry.h"
-#include "fleet/rights/worker_rights.h"
 #include "fleet/client/vault.h"
+#include "fleet/cluster/access.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/identity.h"
 #include "fleet/core/pod_network.h"
+#include "fleet/monitor/audit_log.h"
+#include "fleet/pki/ca.h"
+#include "fleet/rights/worker_rights.h"
 
 /* It keeps vault's keys in memory until the founding is complete, for a command that is typed
  * again. */

@@ -1,9 +1,9 @@
-#include "fleet/access.h"
+#include "fleet/cluster/access.h"
 
 #include "fleet/client/etcd.h"
-#include "fleet/identity.h"
-#include "fleet/registry.h"
 #include "fleet/client/vault.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/identity.h"
 #include "fleet/remote/grants.h"
 
 #define DESCRIPTION "made by stead init"

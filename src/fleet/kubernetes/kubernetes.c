@@ -1,20 +1,20 @@
-#include "fleet/kubernetes.h"
+#include "fleet/kubernetes/kubernetes.h"
 
 #include <glob.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
 #include "crypto/pkey.h"
-#include "fleet/access.h"
-#include "fleet/trust/prover.h"
-#include "fleet/ca.h"
 #include "fleet/client/host.h"
-#include "fleet/identity.h"
-#include "fleet/core/merge.h"
-#include "fleet/registry.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
+#include "fleet/cluster/access.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/identity.h"
+#include "fleet/core/merge.h"
 #include "fleet/core/pod_network.h"
+#include "fleet/pki/ca.h"
+#include "fleet/trust/prover.h"
 
 #define KUBECONFIG_DIR   "/etc/stead/kubernetes"
 #define ROOT_KUBECONFIG  "/root/.kube/config"

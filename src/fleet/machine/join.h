@@ -8,7 +8,7 @@
 #define FLEET_JOIN_H
 
 #include "fleet/core/token.h"
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 struct joining {
     struct token token;

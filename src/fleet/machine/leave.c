@@ -1,12 +1,12 @@
-#include "fleet/leave.h"
+#include "fleet/machine/leave.h"
 
 #include "fleet/backup/backup_timer.h"
-#include "fleet/ca.h"
 #include "fleet/client/api.h"
-#include "fleet/service.h"
-#include "fleet/vulcand.h"
-#include "fleet/status/apps.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/vulcand.h"
 #include "fleet/monitor/webhook.h"
+#include "fleet/pki/ca.h"
+#include "fleet/status/apps.h"
 
 #define CHECK_WAIT_S 20 /* An election passes within this time, and a new vault gets its vote. */
 

@@ -1,6 +1,4 @@
-#include "fleet/identity.h"
-
-#include "fleet/client/api.h"
+#include "fleet/core/identity.h"
 
 const struct identity identities[] = {
     {"agent", .common_name = AGENT_COMMON_NAME, .servers_only = true, .serves = true,

@@ -1,17 +1,17 @@
-#include "fleet/converge.h"
+#include "fleet/machine/converge.h"
 
 #include "fleet/backup/backup_timer.h"
-#include "fleet/ca.h"
 #include "fleet/client/host.h"
 #include "fleet/client/unit.h"
-#include "fleet/kubernetes.h"
-#include "fleet/leave.h"
-#include "fleet/membership.h"
-#include "fleet/service.h"
-#include "fleet/standalone.h"
-#include "fleet/status/report.h"
-#include "fleet/vulcand.h"
+#include "fleet/cluster/membership.h"
 #include "fleet/config/files.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/leave.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
+#include "fleet/machine/vulcand.h"
+#include "fleet/pki/ca.h"
+#include "fleet/status/report.h"
 
 static int start_unit(struct fleet *f, const void *unit, struct err *e)
 {

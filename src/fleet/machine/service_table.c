@@ -1,15 +1,15 @@
 /* The table of services, and the settings that each gets. */
-#include "fleet/service.h"
+#include "fleet/machine/service.h"
 
 #include "base/file.h"
 #include "fleet/client/etcd.h"
 #include "fleet/config/files.h"
 #include "fleet/config/trial.h"
-#include "fleet/identity.h"
-#include "fleet/kubernetes.h"
+#include "fleet/core/identity.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/reboots.h"
+#include "fleet/machine/standalone.h"
 #include "fleet/network/move_files.h"
-#include "fleet/reboots.h"
-#include "fleet/standalone.h"
 
 #define TEXT(x)     #x
 #define URL(port)   "https://" LOOPBACK ":" TEXT(port)

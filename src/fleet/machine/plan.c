@@ -1,4 +1,4 @@
-#include "fleet/plan.h"
+#include "fleet/machine/plan.h"
 
 #include <stdarg.h>
 

@@ -5,9 +5,10 @@
 #ifndef FLEET_IDENTITY_H
 #define FLEET_IDENTITY_H
 
-#include "fleet/core/roster.h"
 #include "fleet/core/names.h"
+#include "fleet/core/roster.h"
 
+#define AGENT_COMMON_NAME    "stead-agent"
 #define VAULT_ETCD_PREFIX    "/stead/vault/"
 #define KUBE_API_COMMON_NAME "stead:kube-apiserver"
 #define KUBE_DNS_COMMON_NAME "stead:skydns"

@@ -1,13 +1,13 @@
-#include "fleet/vulcand.h"
+#include "fleet/machine/vulcand.h"
 
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
-#include "fleet/trust/prover.h"
-#include "fleet/registry.h"
-#include "fleet/core/seal_key.h"
-#include "fleet/service.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/seal_key.h"
+#include "fleet/machine/service.h"
+#include "fleet/trust/prover.h"
 
 #define KEY_PATH     VAULT_STORE "/vulcand/%s"
 #define STORED_FILE  RUN_DIR "/vulcand-key-stored" /* Which key of the operator's is in vault. */

@@ -1,15 +1,15 @@
-#include "fleet/ca.h"
+#include "fleet/pki/ca.h"
 
 #include "crypto/pem.h"
 #include "crypto/pkey.h"
 #include "crypto/x509/csr.h"
 #include "crypto/x509/issue.h"
-#include "fleet/access.h"
 #include "fleet/client/api.h"
-#include "fleet/identity.h"
+#include "fleet/client/vault.h"
+#include "fleet/cluster/access.h"
+#include "fleet/core/identity.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
-#include "fleet/client/vault.h"
 
 /* 2026-01-01. A CA from a clock that has not been set would expire as soon as it is. */
 #define DATE_MIN_S INT64_C(1767225600)
