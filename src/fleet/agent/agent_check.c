@@ -13,7 +13,7 @@
 #include "wire/pb/status_disk.h"
 
 /* These are the proxy's penalties. A member with a full disk still serves reads and watches. */
-enum condition { HEALTHY, NO_STATUS, DISK_FULL, NO_LEADER };
+enum member_condition { HEALTHY, NO_STATUS, DISK_FULL, NO_LEADER };
 static const char *const condition_texts[] = {
     [NO_STATUS] = "it does not tell its status",
     [DISK_FULL] = "its disk is full",
@@ -29,7 +29,7 @@ struct prober {
     struct list probed, waiting; /* of struct waiter; a probe runs while the first is not empty */
     struct err failure;
     int logged_code;
-    enum condition condition, logged_condition;
+    enum member_condition condition, logged_condition;
 };
 
 struct waiter {
@@ -44,7 +44,7 @@ static bool has_current_certificate(struct fleet *f)
     return v.not_before_s <= fleet_now_s() && v.not_after_s > fleet_now_s();
 }
 
-static enum condition condition_of(const Etcdserverpb__StatusResponse *status)
+static enum member_condition condition_of(const Etcdserverpb__StatusResponse *status)
 {
     if (!status)
         return NO_STATUS;

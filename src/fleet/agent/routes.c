@@ -57,13 +57,22 @@ static int webhook(struct fleet *f, const struct request *rq, struct json **ret,
     return 0;
 }
 
+/* etcd refuses a server that was removed, and the caller must then ask the next one. */
+static int look_up(struct fleet *f, const char *name, struct machine *ret, struct err *e)
+{
+    const int r = registry_get_machine(f, name, ret, e);
+
+    return r == ERR_PERMISSION_DENIED ? err_wrap(e, ERR_UNAVAILABLE, "it may have been removed")
+                                      : r;
+}
+
 /* Finds the machine that the request names, if the client has that machine's key. Returns 0,
  * ERR_NOT_FOUND or etcd's failure. */
 static int find_own_record(struct fleet *f, const struct request *rq, struct machine *ret,
                            struct err *e)
 {
     const char *name = text_member(rq->a, rq->body, "name");
-    const int r = machine_check_name(name, e) ?: registry_get_machine(f, name, ret, e);
+    const int r = machine_check_name(name, e) ?: look_up(f, name, ret, e);
 
     return r == 0 && strcmp(ret->key, rq->key) != 0 ? ERR_NOT_FOUND : r;
 }
@@ -284,6 +293,11 @@ static int probe_pod(struct fleet *f, const struct request *rq, struct json **re
     return probe_pod_describe(f, ret, e);
 }
 
+static int config(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return config_trial_serve(f, rq->body, ret, e);
+}
+
 static int pod_log(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     const char *text = "";
@@ -318,7 +332,7 @@ static const struct route routes[] = {
      .needs_quorum = true, .attested = true},
     {"/v1/moved", move_serve_notice, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
-    {CONFIG_ROUTE, config_trial_serve, CALLER_SERVER, QUEUE_OPERATOR},
+    {CONFIG_ROUTE, config, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},
@@ -374,7 +388,7 @@ int route_serve(struct fleet *f, const struct route *route, struct request *rq, 
 
     if (r == 0 && route->needs_quorum) {
         struct machine now;
-        r = registry_get_machine(f, rq->caller->name, &now, e);
+        r = look_up(f, rq->caller->name, &now, e);
         if (r == 0 || r == ERR_NOT_FOUND)
             r = check_caller(route, r == 0 ? &now : NULL, rq->key, e);
     }

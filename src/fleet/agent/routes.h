@@ -8,7 +8,7 @@
 #define FLEET_ROUTES_H
 
 #include "fleet/fleet.h"
-#include "fleet/remote/person.h"
+#include "fleet/cluster/person.h"
 
 /* Each queue has its own threads, so that no kind of request waits for another kind. */
 enum queue {

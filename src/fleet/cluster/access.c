@@ -4,7 +4,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/identity.h"
-#include "fleet/remote/grants.h"
+#include "fleet/cluster/grants.h"
 
 #define DESCRIPTION "made by stead init"
 

@@ -14,7 +14,6 @@ struct command {
     const struct opt *options;
     size_t options_size;
     int n_arguments; /* With -1, run checks their number. */
-    int n_arguments; /* -1 means any number. */
     /* options is the struct that the table has filled. Returns an exit status, or a failure. */
     int (*run)(struct fleet *f, const void *options, char **args, struct err *e);
     /* If set, it runs instead for a user who is logged in, without root or the lock. */

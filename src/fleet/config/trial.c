@@ -126,17 +126,17 @@ static int act(struct fleet *f, struct json *body, struct trial *t, struct err *
     return action.n ? err_say(e, ERR_USAGE, "there is no such action") : 0;
 }
 
-int config_trial_serve(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+int config_trial_serve(struct fleet *f, struct json *body, struct json **ret, struct err *e)
 {
     cleanup_close int lock = fleet_lock(TRIAL_LOCK, LOCK_WAIT_MS, e);
     struct trial t;
 
     if (lock < 0)
         return lock;
-    const int r = load(f, &t, e) ?: act(f, rq->body, &t, e);
+    const int r = load(f, &t, e) ?: act(f, body, &t, e);
     if (r < 0)
         return r;
-    *ret = text_object(rq->a, "trial", t.state, NULL);
+    *ret = text_object(&f->a, "trial", t.state, NULL);
     json_set_cstr(*ret, "config", config_report(f));
     /* Each request starts the unit, because the first may have met the last trial's process. */
     return *t.state ? unit_queue(f, UNIT_START, TRIAL_UNIT, e) : 0;

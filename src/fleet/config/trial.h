@@ -11,7 +11,7 @@
 #ifndef FLEET_CONFIG_TRIAL_H
 #define FLEET_CONFIG_TRIAL_H
 
-#include "fleet/agent/routes.h"
+#include "fleet/fleet.h"
 
 #define CONFIG_ROUTE "/v1/config"
 
@@ -23,7 +23,7 @@
 /* Serves CONFIG_ROUTE. The "action" is "try" (with "service", "timeout_s" and the settings'
  * "config"), "keep", "undo" or absent, and each may be repeated. The response has the state as
  * "trial", which is "" without one, and a report's "config". ERR_IN_USE means another trial. */
-int config_trial_serve(struct fleet *f, const struct request *rq, struct json **ret, struct err *e);
+int config_trial_serve(struct fleet *f, struct json *body, struct json **ret, struct err *e);
 /* Runs the recorded trial to its end, if there is one. After a failure it has to be called again.
  */
 int config_trial_run(struct fleet *f, struct err *e);

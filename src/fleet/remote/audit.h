@@ -9,7 +9,7 @@
 #define FLEET_AUDIT_H
 
 #include "fleet/fleet.h"
-#include "fleet/remote/person.h"
+#include "fleet/cluster/person.h"
 
 enum audit_mode {
     AUDIT_REQUIRED, /* The request fails unless vault has the event. */

@@ -3,7 +3,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/pki/cert.h"
 #include "fleet/remote/audit.h"
-#include "fleet/remote/grants.h"
+#include "fleet/cluster/grants.h"
 #include "fleet/remote/logins.h"
 #include "fleet/remote/requests.h"
 

@@ -2,7 +2,7 @@
 
 #include "fleet/client/etcd.h"
 #include "fleet/pki/cert.h"
-#include "fleet/remote/grants.h"
+#include "fleet/cluster/grants.h"
 
 #define PREFIX       "/stead/logins/"
 #define LOCK_WAIT_MS 15000 /* The holder may be waiting for etcd. */

@@ -9,7 +9,7 @@
 #define FLEET_LOGINS_H
 
 #include "fleet/fleet.h"
-#include "fleet/remote/person.h"
+#include "fleet/cluster/person.h"
 
 /* Finds the login of a client's certificate (PEM, or "") in the copy. Returns 0,
  * ERR_USER_NOT_FOUND if there is none or it has expired, or the failure to read the copy. */

@@ -103,7 +103,7 @@ int requests_revoke(struct fleet *f, const struct request *rq, struct json **ret
 /* clang-format off */
 #define ROUTE(action, handler, queue) {PEOPLE_PATH action, handler, CALLER_PERSON, QUEUE_PEOPLE_##queue}
 
-static const struct rule {
+static const struct person_route {
     struct route route;
     enum person_role role; /* The lowest that may send it. */
     enum audit_mode audit;
@@ -156,7 +156,7 @@ int requests_identify(struct fleet *f, const struct route *route, struct request
 int requests_serve(struct fleet *f, const struct route *route, struct request *rq,
                    struct json **ret, struct err *e)
 {
-    const struct rule *rule = (const struct rule *)route;
+    const struct person_route *rule = (const struct person_route *)route;
     const struct audit_event event = {&rq->login, rq->from, action_of(route),
                                       rule->target ? json_get_str(rq->body, rule->target)
                                                    : SLICE_EMPTY};

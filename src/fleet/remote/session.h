@@ -9,7 +9,7 @@
 #define FLEET_SESSION_H
 
 #include "fleet/client/api.h"
-#include "fleet/remote/person.h"
+#include "fleet/cluster/person.h"
 
 /* It exceeds what a server needs to ask 1,000 machines that are off, or to remove one. */
 #define SESSION_TIMEOUT_MS 120000

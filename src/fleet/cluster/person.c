@@ -1,4 +1,4 @@
-#include "fleet/remote/person.h"
+#include "fleet/cluster/person.h"
 
 #include <ctype.h>
 

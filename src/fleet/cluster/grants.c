@@ -1,4 +1,4 @@
-#include "fleet/remote/grants.h"
+#include "fleet/cluster/grants.h"
 
 #include "fleet/client/etcd.h"
 #include "fleet/client/vault.h"

@@ -9,7 +9,7 @@
 #define FLEET_GRANTS_H
 
 #include "fleet/fleet.h"
-#include "fleet/remote/person.h"
+#include "fleet/cluster/person.h"
 
 /* Writes those of the roles' policies that vault lacks. f needs a root token. */
 int grants_add_policies(struct fleet *f, struct err *e);
