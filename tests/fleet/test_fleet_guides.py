@@ -18,7 +18,7 @@ STEAD = pathlib.Path(etcd_binary()).parent / "stead"
                                   "docs/guides/maintenance.md", "docs/guides/troubleshooting.md",
                                   "docs/guides/trust.md"])
 def test_the_commands_and_their_flags_exist(page):
-    commands = re.findall(r"(?:^|`)stead ((?:trust )?[a-z-]+)([^`#|\n]*)", (ROOT / page).read_text(), re.M)
+    commands = re.findall(r"(?:^|`)stead ((?:trust |config )?[a-z-]+)([^`#|\n]*)", (ROOT / page).read_text(), re.M)
     assert commands
     for name, rest in sorted(set(commands)):
         manual = subprocess.run([STEAD, *name.split(), "--help"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
