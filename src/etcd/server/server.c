@@ -75,7 +75,7 @@ static void advise_to_rejoin(const struct server *s)
                 "advice",
                 "if the other members are healthy, 'etcdctl member remove' it there and "
                 "'etcdctl member add' it again; here: move the data directory aside and start with "
-                "--initial-cluster-state existing"));
+                "--initial-cluster-state existing" REPLACE_IN_FLEET));
 }
 
 /* What is asked for and cannot be had is no reason not to serve. */

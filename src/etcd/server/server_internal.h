@@ -680,6 +680,8 @@ void server_offload_short(struct server *s, int (*fn)(void *arg),
 /* Watchers have something to get: sends it from the next turn on, behind the answers of this one,
  * as long as it takes. */
 void server_feed_maybe(struct server *s);
+/* It follows the advice to replace a member by hand, which a fleet's guard would not let start. */
+#define REPLACE_IN_FLEET ". On a server of a stead fleet, type 'stead leave' and join again instead"
 /* Says what happened and ends the process: after damage or a failed disk the only right state is
  * the one a new start finds. */
 _Noreturn void server_die(const char *what, const char *detail);

@@ -99,7 +99,7 @@ void server_hear(struct server *s, const struct raft_message *m)
         server_die("this member has lost entries that it had promised to hold",
                    "its data directory is an older copy, or another process runs on a copy of it. "
                    "If there is no such process: 'etcdctl member remove' this member, move the "
-                   "directory aside, and 'etcdctl member add' it again");
+                   "directory aside, and 'etcdctl member add' it again" REPLACE_IN_FLEET);
     if (r == ERR_MALFORMED)
         log_warn("raft", "dropped a message that makes no sense", LOG_HEX("from", m->from),
                  LOG_U64("type", m->type));

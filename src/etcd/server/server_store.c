@@ -423,7 +423,7 @@ static void check_done(void *arg, int result)
                 "advice",
                 s->cluster.n > 1
                     ? "'etcdctl member remove' this member, move its data directory aside, and add "
-                      "it again"
+                      "it again" REPLACE_IN_FLEET
                     : "stop the member, move its data directory aside, and restore a snapshot"));
         server_raise_corrupt(s, s->member_id);
     } else if (result == 0) {
