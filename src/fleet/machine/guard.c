@@ -10,11 +10,15 @@
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
 #include "fleet/network/move_files.h"
+#include "fleet/rights/worker_rights.h"
 #include "wire/config/hcl.h"
 
 #define FINDING_FILE  RUN_DIR "/%s-finding"
 #define VAULT_ID_FILE RUN_DIR "/vault-id" /* The cluster id of the vault that has last passed. */
 #define SECOND_VAULT  "vault is a second cluster, without the fleet's data"
+#define DIVERGING                                                                                  \
+    "its etcd is too old for " WORKER_RIGHTS                                                       \
+    " own, so its data diverges: type 'stead leave' there, upgrade it, and join again"
 
 /* A finding of NULL removes the last one. A full /run must not change a decision. */
 static void record(struct fleet *f, const char *service, const char *finding)
@@ -151,10 +155,25 @@ void guard_add_problems(struct fleet *f, struct json *problems)
             json_add(problems, json_cstr(&f->a, finding));
 }
 
+/* Only a report of release 0.3 lacks "config", and without a leader no role can be read. */
+static bool was_downgraded(const struct machine *m, const struct json *report)
+{
+    cleanup_fleet struct fleet f;
+
+    fleet_init(&f);
+    return !json_get(report, "config") &&
+           !slice_eq_str(json_get_str(json_get(report, "etcd"), "leader"), "0") &&
+           fleet_load_member(&f, ROLE_SERVER, &(struct err){0}) == 0 &&
+           worker_rights_ignored_by(&f, m);
+}
+
 void guard_correct_report(struct fleet *f, const struct machine *m, struct json *report)
 {
     const struct json *etcd = m->role == ROLE_SERVER ? json_get(report, "etcd") : NULL;
+    struct json *known = etcd ? json_get(report, "problems") : NULL;
 
+    if (known && known->kind == JSON_ARR && was_downgraded(m, report))
+        json_add(known, json_cstr(&f->a, DIVERGING));
     if (!etcd || !slice_eq(json_get_str(etcd, "id"), json_get_str(etcd, "leader")) ||
         etcd_is_second(f, m->address, &(struct err){0}) <= 0)
         return;

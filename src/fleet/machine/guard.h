@@ -25,7 +25,8 @@ int guard_check_vault(struct fleet *f, struct err *e);
  */
 void guard_add_problems(struct fleet *f, struct json *problems);
 /* If the etcd in a machine's report is a second cluster, replaces it by a problem that says so.
- * This is for the reports of release 0.3. report may be NULL. */
+ * On a server, it also adds one for an etcd that ignores owners. This is for the reports of release
+ * 0.3. report may be NULL. */
 void guard_correct_report(struct fleet *f, const struct machine *m, struct json *report);
 
 #endif

@@ -150,6 +150,13 @@ int worker_rights_reconcile(struct fleet *f, struct err *e)
     return check_subnets(f, e) ?: worker_rights_confine(f, e);
 }
 
+bool worker_rights_ignored_by(struct fleet *f, const struct machine *m)
+{
+    struct err e = {0};
+
+    return read_state(f, &e) > SHARED && check_member(f, m, &e) == ERR_CONFIG;
+}
+
 int worker_rights_check_join(struct fleet *f, const struct machine *m, const struct json *body,
                              struct err *e)
 {

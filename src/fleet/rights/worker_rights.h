@@ -25,6 +25,8 @@ int worker_rights_confine(struct fleet *f, struct err *e);
 /* Makes etcd follow the setting, and gives new reservations to their machines. f->roster must be
  * fresh from etcd. It refuses as worker_rights_check_fleet does. */
 int worker_rights_reconcile(struct fleet *f, struct err *e);
+/* Whether workers are confined although that server's etcd is too old. A failure gives false. */
+bool worker_rights_ignored_by(struct fleet *f, const struct machine *m);
 /* Returns ERR_CONFIG if m, by the body of its request, is a server too old for this fleet. */
 int worker_rights_check_join(struct fleet *f, const struct machine *m, const struct json *body,
                              struct err *e);
