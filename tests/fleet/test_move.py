@@ -47,7 +47,9 @@ def test_a_server_that_has_lost_its_address_moves_and_keeps_its_settings(site):
 
 def test_the_first_server_moves_to_an_address_that_another_had(site):
     a = site.a
+    a.sh("stead config set flannel.FLANNELD_HEALTHZ_IP 10.0.0.11")
     a.sh("ip address add 10.0.0.12/24 dev eth0; stead move --address 10.0.0.12")
+    assert a.sh("grep -F 10.0.0.11 /etc/stead/flanneld.env").startswith("FLANNELD_HEALTHZ_IP=")
     wait_ready(site.b, site.c)
     assert "10.0.0.12:8201" in site.fleet.vault(site.c, "operator raft list-peers")
     assert site.fleet.vault(a, "kv get -field=v secret/k") == "1"

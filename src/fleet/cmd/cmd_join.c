@@ -62,7 +62,6 @@ static int prepare_new(struct fleet *f, const struct options *o, const struct jo
 static int prepare_again(struct fleet *f, const struct options *o, const struct joining *j,
                          struct err *e)
 {
-
     if (j->token.role == f->self.role && strcmp(o->name ?: f->self.name, f->self.name) == 0 &&
         strcmp(address_canonical(&f->a, o->address ?: f->self.address), f->self.address) == 0)
         return 0;

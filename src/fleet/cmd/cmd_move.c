@@ -179,13 +179,14 @@ static void make_plan(struct plan *p, const struct moving *m)
         plan_add(p, unseal, m, "unseal vault");
     }
     plan_add(p, renew, NULL, "renew the certificates that name the address");
-    if (m->alone) {
+    if (m->alone)
         plan_add(p, register_here, NULL, "register %s at %s", f->self.name, m->address);
-        plan_add(p, tell_machines, NULL, "tell the other machines");
-    }
     for (const struct service *s = services; s->name; s++)
         if (restarts(f, s) && !(m->alone && s->servers_only && !s->optional))
             plan_add(p, start_unit, s->unit, "start %s", s->unit);
+    /* This waits for each machine that is off, so the services start first. */
+    if (m->alone)
+        plan_add(p, tell_machines, NULL, "tell the other machines");
     if (!stays_sealed(f, m))
         plan_add(p, report_until_healthy, NULL, "wait until this %s is healthy",
                  role_names[f->self.role]);
@@ -259,9 +260,11 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     r = plan_run(&plan, e) ?: move_files_end(f, e);
     if (r < 0)
         return r;
-    printf(
-        "%s is at %s now. Change the old address wherever else you use it, as in a pod's --dns.\n",
-        f->self.name, m.address);
+    printf("%s is at %s now. Change the old address wherever else you use it, as in a pod's --dns, "
+           "'stead config' and 'stead firewall'.\n",
+           f->self.name, m.address);
+    if (f->self.role == ROLE_SERVER)
+        puts("Whoever has logged in at the old address has to type 'stead login' again.");
     if (stays_sealed(f, &m))
         puts("Its vault is sealed until you type 'stead unseal' on another server.");
     return 0;

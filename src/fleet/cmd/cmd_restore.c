@@ -159,9 +159,9 @@ static int print_result(struct fleet *f, const struct manifest *m, struct err *e
     if (r == 0 && f->roster.n > 1)
         printf(
             "\nThe old workers come back by themselves once a server has an old server's address "
-            "(%s).\nOtherwise, type 'stead leave --local' on each and 'stead remove NAME' here, "
-            "and let it join again.\n",
-            addresses);
+            "(%s).\nOtherwise, type 'stead move --server %s' on each. Release 0.3 lacks that "
+            "command, so upgrade such a worker first.\n",
+            addresses, f->self.address);
     return r;
 }
 

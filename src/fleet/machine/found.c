@@ -37,7 +37,6 @@ int found_begin(struct fleet *f, const void *ctx, struct err *e)
 
 int found_certificates(struct fleet *f, const void *ctx, struct err *e)
 {
-
     return MIN(cert_renew(f, ca_sign_with_file, e), 0);
 }
 

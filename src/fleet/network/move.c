@@ -118,6 +118,10 @@ static int move_server(struct fleet *f, const struct machine *m, struct members 
         return err_say(e, ERR_CONFIG, "etcd has no member %s", m->name);
     if (strcmp(m->key, f->self.key) != 0) {
         etcd_probe_members(f, members);
+        /* That removal may count on this server, but one that is down has to get back. */
+        roster_each_server (other, &f->roster)
+            if (other->removing && member->up && dry_run)
+                return err_say(e, ERR_CONFIG, "the removal of %s has to finish first", other->name);
         if (member->up && !dry_run)
             return refuse_copy(m, e);
         if (quorum_check_stop(members, member, e) < 0)

@@ -95,8 +95,16 @@ static int edit(struct fleet *f, const struct service *s, struct err *e)
         !merge_has_key(s->format, slice_str(text), SLICE_LIT(ETCD_SOURCE_KEY)))
         text = replace_last(
             a, text, "\nlisten-peer-urls:", "\n" ETCD_SOURCE_KEY ": true\nlisten-peer-urls:");
-    for (struct slice old; address_list_next(&from, &old) && old.n;)
-        text = address_replace(a, text, text_copy(a, old), f->self.address);
+    /* The lines of `stead config` have to stay equal on all machines. */
+    const struct slice shared = merge_get_config(slice_str(text));
+    const char *before =
+        shared.n ? text_copy(a, slice_of(text, (size_t)((const char *)shared.p - text))) : text;
+    const char *after = text + strlen(before) + shared.n;
+    for (struct slice old; address_list_next(&from, &old) && old.n;) {
+        before = address_replace(a, before, text_copy(a, old), f->self.address);
+        after = address_replace(a, after, text_copy(a, old), f->self.address);
+    }
+    text = text_fmt(a, "%s%s%s", before, shared.n ? text_copy(a, shared) : "", after);
     return r ?: fleet_write_owned(f, path, text, st.st_mode & 0777, st.st_uid, st.st_gid, e);
 }
 
