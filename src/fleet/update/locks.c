@@ -83,10 +83,11 @@ static int check_semaphore(struct fleet *f, const struct key_entry *entry, struc
         const struct json *ticket = json_get_slice(json_get(semaphore, "tickets"), holder->text);
         const struct slice host = json_get_str(ticket, "host");
         if (!has_expired(f, ticket))
-            return err_say(e, ERR_UNAVAILABLE,
-                           "%s holds the reboot lock; if that machine is gone, release the lock "
-                           "with 'stead locksmithctl unlock'",
-                           text_ascii(&a, host.n ? host : holder->text, SHOWN_MAX));
+            return err_say(
+                e, ERR_UNAVAILABLE,
+                "%s holds the reboot lock; if that machine is gone, release the lock "
+                "with 'stead locksmithctl unlock ID' ('stead locksmithctl status' shows the ID)",
+                text_ascii(&a, host.n ? host : holder->text, SHOWN_MAX));
     }
     return 0;
 }
