@@ -2,11 +2,11 @@
 
 #include "fleet/client/api.h"
 #include "fleet/cmd/invite.h"
+#include "fleet/cmd/remove.h"
 #include "fleet/remote/audit.h"
 #include "fleet/remote/backup.h"
 #include "fleet/remote/logins.h"
 #include "fleet/remote/logs.h"
-#include "fleet/remote/remove.h"
 #include "fleet/status/status_look.h"
 
 int requests_roster(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
