@@ -140,7 +140,7 @@ static int choose_listeners(struct fleet *f, char *const *given, struct firewall
 
     if (n->role != ROLE_SERVER || !settings_have_service(n->settings, "vulcand"))
         return given ? err_say(e, ERR_USAGE, "--listeners is for a server with vulcand") : 0;
-    int r = given ? 0 : firewall_add_port(&n->listeners, "8181", e);
+    int r = given ? 0 : firewall_add_default_listener(&f->a, n, e);
     for (char *const *port = is_none(given) ? NULL : given; r == 0 && port && *port; port++)
         r = firewall_add_port(&n->listeners, *port, e);
     if (given || f->stage != STAGE_MEMBER)

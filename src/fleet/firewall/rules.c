@@ -1,5 +1,7 @@
 #include "fleet/firewall/rules.h"
 
+#include "wire/json/go_member.h"
+
 /* Who may connect. UNKNOWN is everybody, for as long as the machines' networks are not given. */
 enum { MACHINES = 1, UNKNOWN = 2, CLIENTS = 4, PODS = 8, EVERYBODY = 16 };
 #define FLEET (MACHINES | UNKNOWN)
@@ -78,28 +80,26 @@ int firewall_add_port(struct firewall_ports *list, const char *text, struct err 
     return 0;
 }
 
-/* flannel and vulcand match names in any case, as Go does. */
-static const struct json *member(const struct json *obj, const char *name)
-{
-    const struct json *found = NULL;
-
-    json_each (it, obj)
-        if (it->key.n == strlen(name) && strncasecmp((const char *)it->key.p, name, it->key.n) == 0)
-            found = it;
-    return found;
-}
-
 static const char *member_text(struct arena *a, const struct json *obj, const char *name)
 {
-    const struct json *found = member(obj, name);
+    const struct json *found = go_member(obj, name);
 
     return found && found->text.n ? text_copy(a, found->text) : "";
+}
+
+int firewall_add_default_listener(struct arena *a, struct firewall_needs *n, struct err *e)
+{
+    const char *port = settings_config(a, n->settings, ROLE_SERVER, "vulcand.port");
+    const char *on = settings_config(a, n->settings, ROLE_SERVER, "vulcand.default-listener");
+
+    return strcmp(on, "false") == 0 ? 0
+                                    : firewall_add_port(&n->listeners, *port ? port : "8181", e);
 }
 
 int firewall_add_listener(struct arena *a, struct firewall_needs *n, const struct json *listener,
                           struct err *e)
 {
-    const struct json *where = member(listener, "Address");
+    const struct json *where = go_member(listener, "Address");
     const char *address = member_text(a, where, "Address"), *colon = strrchr(address, ':');
     const struct slice host =
         slice_trim(slice_of(address, colon ? (size_t)(colon - address) : 0), "[]");
@@ -114,7 +114,7 @@ int firewall_add_listener(struct arena *a, struct firewall_needs *n, const struc
 int firewall_add_backend(struct arena *a, struct firewall_needs *n, const struct json *config,
                          struct err *e)
 {
-    const struct json *backend = member(config, "Backend");
+    const struct json *backend = go_member(config, "Backend");
     const char *type = backend ? member_text(a, backend, "Type") : "udp";
     bool known = false;
 

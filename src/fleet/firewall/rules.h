@@ -24,7 +24,7 @@ struct firewall_ports {
 
 struct firewall_needs {
     enum role role;
-    const struct settings *settings;   /* Only its services count. */
+    const struct settings *settings;   /* Only its services and config count. */
     struct firewall_networks machines; /* If there are none, they may be anywhere. */
     struct firewall_networks clients, pods;
     struct firewall_ports listeners; /* The load balancer's, of TCP. */
@@ -48,6 +48,8 @@ struct firewall_rule {
  * full list. Networks are addresses or prefixes, with commas between them. */
 int firewall_add_networks(struct firewall_networks *list, const char *text, struct err *e);
 int firewall_add_port(struct firewall_ports *list, const char *text, struct err *e);
+/* Adds the port of vulcand's default listener, as `stead config` has it. */
+int firewall_add_default_listener(struct arena *a, struct firewall_needs *n, struct err *e);
 /* Adds the port of a listener as vulcand stores it, unless only this machine can connect to it. */
 int firewall_add_listener(struct arena *a, struct firewall_needs *n, const struct json *listener,
                           struct err *e);

@@ -84,10 +84,30 @@ static void ports_follow_the_backend_and_the_listeners(void **state)
     }
 }
 
+static void the_default_listener_follows_the_config(void **state)
+{
+    static const struct {
+        const char *json;
+        uint16_t port;
+    } cases[] = {
+        {"{}", 8181},
+        {"{\"config\":{\"all\":{\"vulcand.port\":\"80\"}}}", 80},
+        {"{\"config\":{\"server\":{\"vulcand.default-listener\":\"false\"}}}", 0},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct settings settings = {.known = parsed(cases[i].json)};
+        struct firewall_needs n = {ROLE_SERVER, &settings};
+        assert_int_equal(firewall_add_default_listener(&arena, &n, NULL), 0);
+        assert_int_equal(n.listeners.v[0], cases[i].port);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_source_gets_only_its_ports),
+        cmocka_unit_test(the_default_listener_follows_the_config),
         cmocka_unit_test(ports_follow_the_backend_and_the_listeners),
     };
 
