@@ -152,6 +152,24 @@ def test_logins_end_and_leave_no_users(site):
     assert [line.split()[0] for line in site.a.sh("stead login --list").splitlines()] == ["userpass-ada", "userpass-rita"]
 
 
+def test_a_laptop_behind_nat_uses_a_name_for_everything(site):
+    nemo = site.nemo
+    laptop, line = Machine(nemo.dir, nemo.name, nemo.address), site.line.replace(site.a.address, "fleet.test") + " -"
+    laptop.sh(f"""echo 10.0.0.60 fleet.test >>/etc/hosts
+        nft 'add table ip t; add chain ip t o {{ type nat hook output priority -100; }}
+             add rule ip t o ip daddr 10.0.0.60 dnat to {site.b.address}; add rule ip t o ip daddr 10.0.0.0/24 drop'""")
+    try:
+        assert "stead config set names" in refusal(nemo, line, stdin=site.fleet.root_token)
+        site.a.sh("stead config set names fleet.test")
+        for port in 2379, 2390, 8200:
+            laptop.until(f"openssl s_client -connect fleet.test:{port} </dev/null | openssl x509 -text | grep DNS:fleet.test")
+        nemo.sh(line, stdin=site.fleet.root_token)
+        nemo.sh("stead logs etcd -n 1; stead etcdctl get /shared/k; stead vault token lookup; stead logout")
+        nemo.sh("stead login -; stead logout", stdin=site.fleet.root_token)
+    finally:
+        laptop.sh("nft delete table ip t")
+
+
 def test_a_new_authority_is_followed(site):
     site.a.sh("stead rotate-ca")
     site.rita.sh("stead etcdctl get /shared/k; stead vault token lookup")

@@ -7,6 +7,7 @@
 #include "cli/ask.h"
 #include "fleet/client/host.h"
 #include "fleet/cmd/command.h"
+#include "fleet/core/address.h"
 #include "fleet/core/token.h"
 #include "fleet/pki/cert.h"
 #include "fleet/remote/credentials.h"
@@ -34,6 +35,7 @@ static const struct opt table[] = {
 /* The server that is asked. Its CAs stay in memory until the login has succeeded. */
 struct contact {
     struct machine server;
+    const char *name; /* The host name that was typed, or NULL. */
     const char *ca_file;
     int ca_fd;
 };
@@ -55,9 +57,21 @@ static int verify_server(struct fleet *f, struct contact *c, struct err *e)
     struct https_request rq = session_request(f, &c->server, "/v1/hello", NULL);
     struct json *hello = NULL;
 
+    rq.host = c->server.address;
     rq.tls.trusted_ca = c->ca_file;
     rq.timeout_ms = HELLO_TIMEOUT_MS;
-    const int r = api_send(f, &rq, &hello, e) ?: trust(f, c, text_member(&f->a, hello, "ca"), e);
+    int r = api_send(f, &rq, &hello, e);
+    /* Behind NAT, the certificate may have the name without its address. */
+    if (r < 0 && c->name) {
+        rq.host = c->server.address = c->name;
+        r = api_send(f, &rq, &hello, e);
+    }
+    if (r < 0 && strstr(e->msg, " mismatch"))
+        return err_say(e, r, "%s; on a server, add %s to 'stead config set names'", e->msg,
+                       rq.host);
+    if (r < 0 && (strstr(e->msg, "has expired") || strstr(e->msg, "not yet valid")))
+        return err_say(e, r, "%s; check this machine's clock", e->msg);
+    r = r ?: trust(f, c, text_member(&f->a, hello, "ca"), e);
     if (r == 0 && !credentials_vault_serves(f, c->server.address, c->ca_file))
         return err_say(e, ERR_SEALED, "vault at %s is sealed, or does not serve on port %d",
                        c->server.address, PORT_VAULT);
@@ -106,6 +120,7 @@ static int contact_address(struct fleet *f, struct contact *c, const struct opti
         return r;
     if (!slice_eq_str(json_get_str(hello, "role"), role_names[ROLE_SERVER]))
         return err_say(e, ERR_CONFIG, "%s is a worker: give the address of a server", address);
+    c->name = address_family(address_canonical(&f->a, address)) ? NULL : address;
     if (o->ca_file) {
         c->ca_file = o->ca_file;
         return verify_server(f, c, e);
@@ -129,6 +144,7 @@ static int contact_remembered(struct fleet *f, struct contact *c, struct err *e)
 
     for (size_t i = 0; i < f->roster.n; i++) {
         c->server = f->roster.machines[i];
+        c->server.address = session_host(f, &c->server);
         r = verify_server(f, c, e);
         if (r == 0)
             break;

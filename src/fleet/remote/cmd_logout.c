@@ -43,7 +43,7 @@ static int end_person(struct fleet *f, const char *person, struct err *e)
         r = fleet_load_member(f, ROLE_SERVER, e) ?: requests_revoke(f, &rq, &response, e);
     json_each (record, json_get(response, "logins")) {
         const struct login l = login_read(&f->a, record);
-        r = revoke_token(f, f->self.address ?: f->roster.machines->address, &l, e) ?: r;
+        r = revoke_token(f, f->self.address ?: session_host(f, f->roster.machines), &l, e) ?: r;
     }
     return r;
 }
@@ -62,7 +62,7 @@ static int drop_token(struct fleet *f, bool reachable, struct err *e)
         return r;
     if (reachable && json_get_bool(record, "own_token", false) &&
         json_get_str(record, "accessor").n)
-        r = credentials_run_vault(f, f->roster.machines->address, argv, false, &text, e);
+        r = credentials_run_vault(f, session_host(f, f->roster.machines), argv, false, &text, e);
     if (fleet_read_file(f, path, &text, NULL) == 0 && strcmp(text, token) == 0)
         r = fleet_remove_file(path, e) ?: r;
     return r;

@@ -94,12 +94,12 @@ int credentials_exchange(struct fleet *f, const struct machine *server, const ch
     const char *csr = text_copy(a, pem_encode(a, PEM_LABEL_CSR, der));
     struct https_request rq =
         session_request(f, server, "/v1/login", text_object(a, "token", token, "csr", csr, NULL));
+    rq.host = server->address;
     rq.tls.trusted_ca = ca_file;
     r = api_send(f, &rq, &response, e)
             ?: roster_read(a, json_get(response, "roster"), &f->roster, e);
     if (r < 0)
         return r;
-    session_prefer(f, roster_find_address(&f->roster, rq.host) ?: f->roster.machines);
     if (json_get_str(response, "warning").n)
         fprintf(stderr, "warning: this login is not for Kubernetes: %s\n",
                 text_printable(a, text_member(a, response, "warning")));
@@ -111,7 +111,7 @@ int credentials_exchange(struct fleet *f, const struct machine *server, const ch
     r = save_certificate(f, "client.pem", json_get_str(response, "cert"), key, e);
     r = r ?: save_certificate(f, "kube.pem", json_get_str(response, "kubernetes_cert"), key, e);
     r = r ?: session_write(f, "login.json", text_copy(a, json_text(a, record)), e);
-    return r ?: session_save(f, e);
+    return r ?: session_set_host(f, rq.host, e) ?: session_save(f, e);
 }
 
 int credentials_follow_ca(struct fleet *f, struct err *e)
@@ -122,9 +122,11 @@ int credentials_follow_ca(struct fleet *f, struct err *e)
 
     if (r < 0 || slice_eq_str(json_get_str(record, "issuer"), f->roster.settings.issuer))
         return r;
+    struct machine server = f->roster.machines[0];
+    server.address = session_host(f, &server);
     r = credentials_get_token(f, record, &token, e);
     r = r
-            ?: credentials_exchange(f, f->roster.machines, session_file(f, "ca.pem"), token,
+            ?: credentials_exchange(f, &server, session_file(f, "ca.pem"), token,
                                     json_get_bool(record, "own_token", false), e);
     return r < 0 ? err_wrap(e, r, "the fleet has a new CA, so type 'stead login'") : 0;
 }

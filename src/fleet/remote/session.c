@@ -46,6 +46,28 @@ int session_write(struct fleet *f, const char *name, const char *text, struct er
     return r;
 }
 
+const char *session_host(struct fleet *f, const struct machine *server)
+{
+    const char *host = "";
+
+    return fleet_read_file(f, session_file(f, "host"), &host, NULL) == 0 ? host : server->address;
+}
+
+int session_set_host(struct fleet *f, const char *host, struct err *e)
+{
+    struct machine *server = roster_find_address(&f->roster, host);
+
+    if (!server)
+        return session_write(f, "host", host, e);
+    session_prefer(f, server);
+    return fleet_remove_file(session_file(f, "host"), e);
+}
+
+static const char *url_of(struct fleet *f, const struct machine *server, unsigned port)
+{
+    return text_url(&f->a, session_host(f, server), port);
+}
+
 int session_load(struct fleet *f, struct err *e)
 {
     struct json *roster = NULL;
@@ -59,8 +81,8 @@ static const char *client_settings(struct fleet *f)
     const char *endpoints = "", *ca = session_file(f, "ca.pem"), *cert = session_file(f, "client.pem");
 
     roster_each_server (m, &f->roster)
-        if (m->voter)
-            endpoints = text_join(&f->a, endpoints, ",", text_url(&f->a, m->address, PORT_ETCD));
+        if (m->voter && !strstr(endpoints, url_of(f, m, PORT_ETCD)))
+            endpoints = text_join(&f->a, endpoints, ",", url_of(f, m, PORT_ETCD));
     return text_fmt(&f->a,
         "ETCD_ENDPOINTS=%s\n"
         "ETCD_CACERT=\"%s\"\n"
@@ -68,7 +90,7 @@ static const char *client_settings(struct fleet *f)
         "ETCD_KEY=\"%s\"\n"
         "VAULT_ADDR=%s\n"
         "VAULT_CACERT=\"%s\"\n",
-        endpoints, ca, cert, cert, text_url(&f->a, f->roster.machines->address, PORT_VAULT), ca);
+        endpoints, ca, cert, cert, url_of(f, f->roster.machines, PORT_VAULT), ca);
 }
 
 /* Its paths are relative to its own directory. */
@@ -81,7 +103,7 @@ static const char *kubeconfig(struct fleet *f)
         "contexts: [{name: stead, context: {cluster: stead, user: stead}}]\n"
         "clusters: [{name: stead, cluster: {server: \"%s\", certificate-authority: kube-ca.pem}}]\n"
         "users: [{name: stead, user: {client-certificate: kube.pem, client-key: kube.pem}}]\n",
-        text_url(&f->a, f->roster.machines->address, PORT_KUBE_API));
+        url_of(f, f->roster.machines, PORT_KUBE_API));
 }
 /* clang-format on */
 
@@ -122,7 +144,7 @@ struct https_request session_request(struct fleet *f, const struct machine *serv
 {
     const char *file = session_file(f, "client.pem"), *cert = access(file, F_OK) == 0 ? file : NULL;
 
-    return (struct https_request){.host = server->address,
+    return (struct https_request){.host = session_host(f, server),
                                   .port = PORT_AGENT,
                                   .tls = {.cert = cert,
                                           .key = cert,
@@ -157,7 +179,8 @@ static int call_in_turn(struct fleet *f, const char *action, const struct json *
             result != ERR_UNIMPLEMENTED)
             return err_say(e, result, "%s", why.msg);
         if (r == ERR_NOT_FOUND || (result != ERR_UNAVAILABLE && result != ERR_UNIMPLEMENTED))
-            r = err_say(e, result, "server %s: %s", m->name, why.msg);
+            r = err_say(e, result, "server %s: %s", rq.host == m->address ? m->name : rq.host,
+                        why.msg);
     }
     return r;
 }
@@ -211,6 +234,6 @@ int session_connect_etcd(struct fleet *f, struct err *e)
 
     roster_each_server (m, &f->roster)
         if (m->voter && n < SERVERS_MAX)
-            endpoints[n++] = text_url(&f->a, m->address, PORT_ETCD);
+            endpoints[n++] = url_of(f, m, PORT_ETCD);
     return kv_new(&conf, KV_V3, &f->etcd, e);
 }

@@ -19,6 +19,12 @@ const char *session_file(struct fleet *f, const char *name);
 int session_read(struct fleet *f, const char *name, struct json **ret, struct err *e);
 int session_write(struct fleet *f, const char *name, const char *text, struct err *e);
 
+/* Returns where the server is reached: at its own address, unless the login went through a name or
+ * an address of the setting `names`, which then stands for all servers. */
+const char *session_host(struct fleet *f, const struct machine *server);
+/* Remembers the host through which a login to the fleet of f->roster has succeeded. */
+int session_set_host(struct fleet *f, const char *host, struct err *e);
+
 /* Reads the remembered servers and CAs into f->roster. They outlast a logout. */
 int session_load(struct fleet *f, struct err *e);
 /* Remembers the servers and CAs of f->roster, and points the tools at its first server. */

@@ -22,6 +22,9 @@ static int choose_server(struct fleet *f, void *probe, struct err *e)
     int r = 0;
 
     roster_each_server (m, &f->roster) {
+        /* There is only one host then, and a standby behind it forwards. */
+        if (session_host(f, m) != m->address)
+            return 0;
         const struct https_request rq = {.host = m->address,
                                          .port = p->port,
                                          .tls.trusted_ca = session_file(f, p->ca),
