@@ -1,11 +1,13 @@
 #include "fleet/remote/logins.h"
 
+#include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/pki/cert.h"
 #include "fleet/cluster/grants.h"
 
-#define PREFIX       "/stead/logins/"
-#define LOCK_WAIT_MS 15000 /* The holder may be waiting for etcd. */
+#define PREFIX           "/stead/logins/"
+#define LOCK_WAIT_MS     15000 /* The holder may be waiting for etcd. */
+#define CLOCK_TIMEOUT_MS 1000  /* A server that is off must not hold up the round. */
 /* Each round and each request reads all records, at some 300 bytes each. */
 #define LOGINS_MAX 1000
 /* A script that never logs out must not use them up. */
@@ -113,16 +115,35 @@ int logins_end(struct fleet *f, const struct login *l, struct err *e)
     return r < 0 ? err_wrap(e, r, "end the login of %s", l->person) : logins_refresh(f, NULL, e);
 }
 
+/* A server whose clock is ahead would otherwise end everybody's login on all servers. */
+static bool others_agree_it_is_past(struct fleet *f, int64_t time_s)
+{
+    bool contradicted = false;
+
+    roster_each_server (m, &f->roster) {
+        struct json *hello = NULL;
+        if (strcmp(m->name, f->self.name) == 0 ||
+            api_call(f, m, "/v1/hello", NULL, CLOCK_TIMEOUT_MS, &hello, &(struct err){0}) < 0)
+            continue;
+        if (json_get_i64(hello, "time_s", 0) >= time_s)
+            return true;
+        contradicted = true;
+    }
+    return !contradicted;
+}
+
 int logins_reconcile(struct fleet *f, struct err *e)
 {
+    const struct json *first = NULL;
     struct json *all = NULL;
     const int r = logins_refresh(f, &all, e);
 
     /* One for each round keeps the round short. */
-    json_each (record, all) {
-        const struct login l = login_read(&f->a, record);
-        if (l.expires_s <= fleet_now_s())
-            return logins_end(f, &l, e);
-    }
+    json_each (record, all)
+        if (!first || json_get_i64(record, "expires_s", 0) < json_get_i64(first, "expires_s", 0))
+            first = record;
+    const struct login l = login_read(&f->a, first);
+    if (first && l.expires_s <= fleet_now_s() && others_agree_it_is_past(f, l.expires_s))
+        return logins_end(f, &l, e);
     return r;
 }
