@@ -15,7 +15,8 @@ def test_packages_are_built_and_the_checkout_stays_as_it_was(builder):
     built = builder.path / CHECKOUT[1:] / "build-deb"
     promised = re.findall(r"^Package: (.*)", (ROOT / "debian/control").read_text(), re.M)
     assert sorted(deb.name.partition("_")[0] for deb in built.glob("*.deb")) == sorted(promised)
-    shutil.copytree(built, debs_of(builder.suite), ignore=shutil.ignore_patterns("debug"))
+    assert (built / "apt/InRelease").exists()
+    shutil.copytree(built, debs_of(builder.suite), ignore=shutil.ignore_patterns("debug", "apt"))
 
 
 def test_lintian_has_no_errors(builder):
