@@ -168,7 +168,7 @@ static void round_done(struct pool_job *work)
     notify_problem(job->problem.code ? job->problem.msg : NULL);
     if (tls_context_stale(agent->tls) && tls_context_reload(agent->tls, &e) < 0)
         log_warn("agent", "the old certificate stays in use", LOG_STR("error", e.msg));
-    (void)malloc_trim(0);
+    agent_release_memory(agent);
     uv_timer_start(&agent->timer, start_round, wait_ms, 0);
 }
 

@@ -82,6 +82,8 @@ bool agent_is_refused(const struct agent *agent);
 void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *check);
 /* Begins a server's periodic checks for the webhook, which run only while that is set. */
 void agent_start_webhook(struct agent *agent);
+/* Gives idle threads and free memory back to the system. It is called between rounds. */
+void agent_release_memory(struct agent *agent);
 http_handler agent_handle;
 /* Returns false, and does nothing, unless the request is for one of the pages of metrics. */
 bool agent_serve_metrics(struct agent *agent, struct http_exchange *x);
