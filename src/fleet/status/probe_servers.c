@@ -106,18 +106,20 @@ enum probe_state probe_secret(struct fleet *f, uint64_t deadline_ns, struct err 
     struct json *last = NULL, *response = NULL;
     const char *text;
 
-    if (call_vault(f, health, deadline_ns, &response, e) < 0) {
-        probe_forget_secret();
-        return PROBE_FAILED;
-    }
+    const bool responds = call_vault(f, health, deadline_ns, &response, e) == 0;
     if (fleet_read_file(f, SECRET_FILE, &text, NULL) < 0 ||
         json_parse_object(&f->a, slice_str(text), &last, NULL) < 0)
         last = json_obj(&f->a);
-    if (now_s >= json_get_i64(last, "next_s", 0)) {
+    /* One read follows an outage. Forgetting the outcome's age too would cost each machine fifty.
+     */
+    if (!responds)
+        json_remove(last, SLICE_LIT("next_s"));
+    else if (now_s >= json_get_i64(last, "next_s", 0))
         facts_record_secret(&f->a, last, read_secret(f, deadline_ns, e) < 0 ? e->msg : "", now_s);
-        (void)fleet_write_file(f, SECRET_FILE, text_copy(&f->a, json_text(&f->a, last)), 0600, NULL,
-                               NULL);
-    }
+    (void)fleet_write_file(f, SECRET_FILE, text_copy(&f->a, json_text(&f->a, last)), 0600, NULL,
+                           NULL);
+    if (!responds)
+        return PROBE_FAILED;
     text = text_member(&f->a, last, "failure");
     err_say(e, ERR_UNAVAILABLE, "%s", text);
     return *text ? PROBE_FAILED : PROBE_OK;
