@@ -37,3 +37,12 @@ void backup_timer_plan_stop(struct plan *p)
     if (p->fleet->self.role == ROLE_SERVER)
         plan_add(p, stop, NULL, "disable " BACKUP_TIMER);
 }
+
+const char *backup_timer_state(struct fleet *f)
+{
+    const char *state;
+
+    if (unit_show(f, BACKUP_TIMER, "LoadState", &state, NULL) == 0 && strcmp(state, "masked") != 0)
+        (void)unit_show(f, BACKUP_TIMER, "ActiveState", &state, NULL);
+    return state;
+}

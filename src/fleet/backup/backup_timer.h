@@ -13,5 +13,7 @@
 /* Both add their step only on a server. */
 void backup_timer_plan_start(struct plan *p);
 void backup_timer_plan_stop(struct plan *p);
+/* Returns "masked", the timer's ActiveState, or "" if systemd does not tell. */
+const char *backup_timer_state(struct fleet *f);
 
 #endif

@@ -9,7 +9,8 @@
 #include "fleet/fleet.h"
 
 /* vault's unit makes the directory on each server. logrotate takes only the files named *.log. */
-#define AUDIT_LOG_FILE "/var/log/stead-vault/fleet-audit.jsonl"
+#define AUDIT_LOG_DIR  "/var/log/stead-vault"
+#define AUDIT_LOG_FILE AUDIT_LOG_DIR "/fleet-audit.jsonl"
 
 /* Enables the device, unless vault has any. The task needs the root token. If vault refuses the
  * device, that is a warning on standard error. Returns 0 or a failure of vault_call. */

@@ -17,6 +17,7 @@
 #include "fleet/core/identity.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/service.h"
+#include "fleet/monitor/audit_log.h"
 #include "fleet/status/status.h"
 
 #define ETCD_DIR  "/var/lib/stead-etcd"
@@ -275,8 +276,8 @@ static void check_space(struct doctor *d, const char *dir, const struct statvfs 
 
 bool doctor_space(struct doctor *d)
 {
-    const char *const dirs[] = {etcd_dir(d),    vault_dir(d), STATE_DIR,
-                                "/var/lib/rkt", "/var/lib",   PKI_DIR};
+    const char *const dirs[] = {etcd_dir(d), vault_dir(d), STATE_DIR,    "/var/lib/rkt",
+                                "/var/lib",  PKI_DIR,      AUDIT_LOG_DIR};
     dev_t seen[ARRAY_LEN(dirs)];
     size_t n = 0;
 

@@ -9,7 +9,7 @@
 
 const char *const probe_names[] = {"write", "secret", "name", "packet", "balancer"};
 const char *const probe_state_names[] = {"", "ok", "failed", "unknown"};
-const char *const disk_names[] = {"etcd", "vault", "rkt", "the agent"};
+const char *const disk_names[] = {"etcd", "vault", "vault's logs", "rkt", "the agent"};
 
 static void set_text(struct arena *a, struct json *obj, const char *key, const char *text)
 {
@@ -179,6 +179,7 @@ struct json *facts_report(struct arena *a, const struct facts *facts)
     if (facts->role == ROLE_SERVER) {
         add_etcd(a, &facts->etcd, report);
         add_vault(a, &facts->vault, report);
+        set_text(a, report, "backup_timer", facts->backup_timer);
         if (facts->backup)
             json_set_cstr(report, "backup", json_clone(a, facts->backup));
     }

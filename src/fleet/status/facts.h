@@ -36,7 +36,7 @@ struct cert_fact {
     int64_t begin_s, end_s;
 };
 
-enum disk_kind { DISK_ETCD, DISK_VAULT, DISK_RKT, DISK_AGENT, DISK_KINDS };
+enum disk_kind { DISK_ETCD, DISK_VAULT, DISK_AUDIT, DISK_RKT, DISK_AGENT, DISK_KINDS };
 
 struct disk_fact {
     bool used;
@@ -82,10 +82,11 @@ struct facts {
     size_t n_units, n_certs, n_apps;
     const char *apps_failure; /* Why some may be missing. */
     struct disk_fact disks[DISK_KINDS];
-    /* These three count only on a server. */
+    /* These four count only on a server. */
     struct etcd_facts etcd;
     struct vault_facts vault;
     const struct json *backup; /* The content of backup.json. */
+    const char *backup_timer;  /* Its ActiveState, "masked", or "" if that is not known. */
     /* This machine's clients reach no server, or get stale data. It holds up the next reboot. */
     const char *client_failure;
     /* These degrade the fleet but hold up nothing, because another machine may be their cause. */

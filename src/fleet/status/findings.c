@@ -11,10 +11,12 @@ static const struct {
     [PROBE_SECRET] =
         {"reading a secret",
          "See 'journalctl -u stead-vault' on the servers. 'stead doctor' tries again at once."},
-    [PROBE_NAME] = {"a pod's look-up of a name",
-                    "The machine's firewall must accept port 53 from the pods' network."},
-    [PROBE_PACKET] = {"a pod's connection to another machine",
-                      "Both firewalls must forward the pods' network, and accept flannel's port."},
+    [PROBE_NAME] =
+        {"a pod's look-up of a name",
+         "Its firewall must accept port 53 from pods. 'stead firewall' prints the rules."},
+    [PROBE_PACKET] =
+        {"a pod's connection to another machine",
+         "Both firewalls must let pods and flannel through. 'stead firewall' prints the rules."},
     [PROBE_BALANCER] = {"a request to the load balancer",
                         "'journalctl -u stead-vulcand' there has its log."},
 };

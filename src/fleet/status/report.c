@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
+#include "fleet/backup/backup_timer.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
@@ -133,6 +134,7 @@ static void observe_disks(struct fleet *f, struct disk_fact *disks)
     disks[DISK_AGENT] = observe_disk(f, STATE_DIR, false);
     if (f->self.role == ROLE_WORKER)
         return;
+    disks[DISK_AUDIT] = observe_disk(f, AUDIT_LOG_DIR, true);
     if (f->roster.settings.storage == STORAGE_RAFT)
         disks[DISK_VAULT] = observe_disk(f, f->vault_dir, false);
     if (!*dir && standalone_etcd_dir(f, &dir, &e) < 0)
@@ -306,6 +308,7 @@ static void observe_services(struct fleet *f, struct facts *facts)
         facts->etcd = observe_etcd(f);
         observe_vault(f, facts);
         facts->backup = report_last_backup(f);
+        facts->backup_timer = backup_timer_state(f);
     }
     facts->now_s = fleet_now_s();
 }

@@ -5,6 +5,8 @@
 
 #define LOCK_LONG_S  HOUR_S      /* A reboot and its checks take minutes. */
 #define BACKUP_OLD_S (2 * DAY_S) /* The timer makes at least one a day. */
+/* An operator may have made the timer weekly, and copying a backup may take hours. */
+#define BACKUP_OVERDUE_S (7 * DAY_S + 6 * HOUR_S)
 
 bool status_knows_leader(const struct report *r)
 {
@@ -236,6 +238,21 @@ static void judge_rollout(struct judge *j)
     }
 }
 
+/* A masked timer means that backups are made in another way. Release 0.3 reports no timer. */
+static bool backups_have_stopped(const struct judge *j, int64_t newest_s)
+{
+    bool expected = false, may_run = false;
+
+    for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
+        const struct slice timer = json_get_str(r->json, "backup_timer");
+        if (r->machine->role != ROLE_SERVER)
+            continue;
+        expected |= timer.n && !slice_eq_str(timer, "masked");
+        may_run |= !timer.n || slice_eq_str(timer, "active");
+    }
+    return expected && (!may_run || (newest_s && j->now_s - newest_s > BACKUP_OVERDUE_S));
+}
+
 static void judge_backups(struct judge *j)
 {
     const struct report *const end = j->in->reports + j->in->n;
@@ -263,12 +280,12 @@ static void judge_backups(struct judge *j)
                       text_fmt(j->a, "the last backup has failed: %s",
                                status_clean(j->a, json_get_str(own, "error"))),
                       "Mend that, and type 'systemctl start stead-backup' there.");
-        failed |= failed_s != 0;
+        failed |= failed_s && failed_s >= newest_s;
     }
     if (failed || !all_seen || !j->quorum || !j->vault_serves)
         return;
     if (!newest_s || j->now_s - newest_s > BACKUP_OLD_S)
-        judge_add(j, j->notes, NULL,
+        judge_add(j, backups_have_stopped(j, newest_s) ? j->problems : j->notes, NULL,
                   newest_s ? "the last backup is over two days old" : "no backup is known",
                   "Type 'systemctl start stead-backup' on a server, and check stead-backup.timer.");
 }

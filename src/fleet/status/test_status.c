@@ -14,11 +14,12 @@
 #define ENDED                                                                                      \
     "'etcd':null,'vault':'sealed','certificates':{'client':{'end_s':999740800}},"                  \
     "'problems':['the certificate of client has ended','vault is sealed']"
-#define UNFIT   "'agent_problem':'PCR 4','attestation_problem':'PCR 4','attestation_refused':true"
-#define PAST    "'time_s':997000000,'certificates':{'client':{'end_s':997600000}}"
-#define EARLY   "'etcd':null,'certificates':{'client':{'begin_s':1002000000,'end_s':1002700000}}"
-#define OFF     "off"
-#define REFUSES "refuses"
+#define UNFIT        "'agent_problem':'PCR 4','attestation_problem':'PCR 4','attestation_refused':true"
+#define PAST         "'time_s':997000000,'certificates':{'client':{'end_s':997600000}}"
+#define EARLY        "'etcd':null,'certificates':{'client':{'begin_s':1002000000,'end_s':1002700000}}"
+#define TIMER(state) "'backup_timer':'" state "'"
+#define OFF          "off"
+#define REFUSES      "refuses"
 
 /* The servers a, b and c, and workers. Each text replaces members of a healthy report. */
 struct scene {
@@ -169,6 +170,11 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{"'backup':{'time_s':999990000}", "'backup':{'time_s':999999400,'size':2000}"}, HEALTH_GOOD,
          {"10 min ago on b, 2.0 kB"}, "note"},
         {{"'backup':{'time_s':999000000}"}, HEALTH_GOOD, {"over two days old"}},
+        {{TIMER("active") ",'backup':{'time_s':999500000}"}, HEALTH_GOOD, {"over two days old"}},
+        {{TIMER("active") ",'backup':{'time_s':999000000}", "'backup':{'failed_s':9}"}, HEALTH_DEGRADED, {"over two days old"}},
+        {{TIMER("masked") ",'backup':{'time_s':999000000}", TIMER("masked"), TIMER("masked")}, HEALTH_GOOD, {"over two days old"}},
+        {{TIMER("inactive"), TIMER("inactive"), TIMER("masked")}, HEALTH_DEGRADED, {"no backup is known"}},
+        {{TIMER("inactive"), TIMER("inactive"), TIMER("active")}, HEALTH_GOOD, {"no backup is known"}},
         {{"'backup':{'time_s':999990000,'failed_s':999999000,'error':'full'}"}, HEALTH_DEGRADED,
          {"a: the last backup has failed: full", "systemctl start stead-backup"}},
         {{"'backup':{'failed_s':999990000,'error':'full'}", "'backup':{'time_s':999999000}"}, HEALTH_GOOD, {"failed: full"}},
