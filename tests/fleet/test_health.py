@@ -122,3 +122,12 @@ def test_a_write_fails_once_etcd_is_full(fleet):
     a.until("stead status")
     a.sh("echo 'quota-backend-bytes: 1' >>/etc/stead/etcd.yaml; systemctl restart stead-etcd")
     w.until("stead doctor | grep 'a write to etcd fails.*space exceeded'")
+    assert "raise the quota by hand" in refusal(a, "stead config set etcd.quota-backend-bytes 3000000000")
+
+
+def test_without_etcd_only_a_strategy_that_needs_it_holds_the_reboot(fleet):
+    _, a, w = fleet
+    permit = "/usr/libexec/stead/bin/stead-fleet permit-reboot"
+    a.sh("systemctl stop stead-etcd")
+    assert "rollout lock" in refusal(w, f"REBOOT_STRATEGY=etcd-lock {permit}")
+    w.sh(f"REBOOT_STRATEGY=reboot {permit}")

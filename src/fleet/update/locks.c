@@ -32,6 +32,11 @@ int locks_take_rollout(struct fleet *f, const char *holder, int64_t ttl_s, struc
     struct kv_write w = {SLICE_LIT(ROLLOUT_KEY), slice_str(holder), ttl_s};
     const int r = read_rollout(f, holder, &w.when, e) ?: kv_put(f->etcd, &w, NULL, e);
 
+    if (r == ERR_NO_SPACE)
+        return err_say(
+            e, r,
+            "etcd is full, so the rollout lock cannot be taken. Make room, or raise the quota by "
+            "hand, as in docs/guides/troubleshooting.md, \"When etcd is full\"");
     return r == KV_CONFLICT ? err_say(e, ERR_UNAVAILABLE, "the rollout lock has changed") : r;
 }
 

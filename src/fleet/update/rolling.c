@@ -158,6 +158,25 @@ int rolling_check_window(struct fleet *f, struct rolling *ro, struct err *e)
                    ro->restarted ? " with --from " : "", ro->restarted ? m->name : "");
 }
 
+/* Whose health counts, and whether the unseal keys are needed, was decided for the planned servers.
+ */
+static int check_same_servers(struct fleet *f, void *planned, struct err *e)
+{
+    etcd_disconnect(f);
+    const int r = registry_refresh(f, NULL, e);
+
+    if (r < 0)
+        return r;
+    roster_each_server (m, &f->roster)
+        if (m->removing)
+            return err_say(e, ERR_CONFIG,
+                           "the server %s is being removed: type the command again afterwards",
+                           m->name);
+    if (roster_count_servers(&f->roster) != *(size_t *)planned)
+        return err_say(e, ERR_CONFIG, "a server has joined or left: type the command again");
+    return 0;
+}
+
 /* Each step is a task of its own, so that memory does not grow with the number of machines. */
 static int perform(const struct fleet *parent, struct rolling *ro, enum turn_action action,
                    struct err *e)
@@ -174,7 +193,11 @@ static int perform(const struct fleet *parent, struct rolling *ro, enum turn_act
         return fleet_retry(&f, ro->timeout_s, check_no_reboot, &(bool){false}, e);
     if (action == TURN_CHECK_HEALTH)
         return fleet_retry(&f, MIN(ro->timeout_s, ELECTION_WAIT_S), rolling_check_health, ro, e);
-    return ro->restart(&f, ro, e);
+    size_t planned = roster_count_servers(&parent->roster);
+    const int r = ro->machine->role == ROLE_SERVER
+                      ? fleet_retry(&f, ELECTION_WAIT_S, check_same_servers, &planned, e)
+                      : 0;
+    return r ?: ro->restart(&f, ro, e);
 }
 
 static void record(struct rolling *ro, struct turn_step step, bool passed)
