@@ -2,7 +2,8 @@
 #
 # stead-demo-fleet: three servers and a worker on throw-away machines that boot systemd. They serve a web page while a
 # server dies and is replaced, and while all of them reboot. Then all are destroyed, and restored from a backup. A fifth
-# machine, `office`, is no part of the fleet, and has the database and the clients. Exit status 0 when every check held.
+# machine, `office`, is no part of the fleet, and has the database, the clients and a person who logs in.
+# Exit status 0 when every check held.
 #
 # usage: stead demo fleet [--keep] [--web]
 
@@ -260,6 +261,59 @@ scene_check() {
 
 is_healthy() { eventually a 'stead status'; }
 
+# ---- daily work ------------------------------------------------------------------------------------
+
+# fails_with TEXT MACHINE SCRIPT
+fails_with() { ! show "${@:2}" && answer_has "$1"; }
+
+scene_firewall() {
+    title "A firewall drops the pods' packets while every service runs. Status notices, because it sends one"
+    if ! command -v nft >/dev/null; then
+        note "This is left out, because it needs the package nftables."
+        return
+    fi
+    must "w has a firewall" show w "nft 'table inet site { chain forward { type filter hook forward priority 0; policy drop; }; }'"
+    check "status names the fault" fails_with "w: a pod's connection" a "stead status | sed -n '1p; /^probes/p; /^PROBLEM/,+2p'"
+    must "the firewall is opened" show w 'stead firewall --apply --from 10.0.0.0/24'
+    check "the fleet is healthy" is_healthy
+    show a 'stead status | grep ^probes'
+}
+
+has_setting() { silently "$1" 'grep -q rcache=50000 "/proc/$(systemctl show --value -p MainPID stead-skydns)/cmdline"'; }
+
+scene_config() {
+    local command='stead config set skydns.rcache 50000'
+    title "A setting reaches one machine after the other, and would stop at the first that suffers"
+    say a "$command"
+    check "the setting is rolled out" quiet a "$command"
+    indent <<<"$ANSWER"
+    check "every skydns runs with it" for_all has_setting "${FLEET[@]}"
+}
+
+scene_rights() {
+    local put='stead etcdctl put /skydns/local/skydns' own="'{\"host\": \"${ADDRESS[w]}\"}'"
+    title "A worker can register names, but cannot change those that others have registered"
+    must "a names the database" show a "$put/db '{\"host\": \"${ADDRESS[office]}\"}'"
+    check "w gets a name of its own" show w "$put/cache $own"
+    check "w is refused the database's" fails_with 'permission denied' w "$put/db $own"
+}
+
+scene_login() {
+    local password
+    password=$(openssl rand -hex 16)
+    title "Ann logs in from office, which is no member. As a reader, she may look but not change"
+    must "vault takes passwords" silently a 'stead vault auth enable userpass'
+    must "Ann has an account" show a \
+        "tr -d '\\n' | stead vault write auth/userpass/users/ann password=- token_policies=stead-reader" "$password"
+    must "a tells how to log in" silently a "stead login 2>/dev/null"
+    must "Ann logs in" show office "$ANSWER --method userpass username=ann password=-" "$password"
+    check "she sees the status" show office "stead status | sed -n '1p; /^probes/p'"
+    check "she reads logs" show office 'stead logs skydns -n 1'
+    check "they are of all machines" test "$(cut -d ' ' -f 1 <<<"$ANSWER" | sort | xargs)" = "${FLEET[*]}"
+    check "she may not remove a machine" fails_with 'needs the role administrator' office 'stead remove w'
+    must "she logs out" show office 'stead logout'
+}
+
 # ---- game days -------------------------------------------------------------------------------------
 
 # drill NAME VARIABLE ENVIRONMENT
@@ -438,6 +492,7 @@ scene_restore() {
     join_the_others
     must "the service starts" for_all deploy "${FLEET[@]}"
     check "the page is served again" all_pods_serve
+    check "the new machines have the fleet's setting" for_all has_setting "${FLEET[@]}"
     check "etcd has every acknowledged write" has_all_orders
     note "office has its old certificate, and misses $ANSWER of its keys. The new pods have got passwords from vault:"
     show_page
@@ -464,6 +519,10 @@ main() {
     scene_service
     scene_status
     scene_check
+    scene_firewall
+    scene_config
+    scene_rights
+    scene_login
     scene_drills
     scene_replacement
     scene_reboots
