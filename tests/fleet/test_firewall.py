@@ -64,7 +64,7 @@ def test_a_pod_reaches_the_other_pods_by_name(world):
 def test_a_second_run_follows_the_listeners_and_strangers_reach_only_those_and_ssh(world):
     servers, stranger = world
     servers[0].sh("stead vctl listener upsert -id web -proto http -addr 0.0.0.0:80")
-    on_each(servers, lambda m: m.sh("stead firewall --apply --from 10.0.0.0/29"))
+    on_each(servers, lambda m: m.sh("stead firewall --apply"))  # It remembers --from.
     assert on_each(servers, lambda m: open_ports(stranger, m)) == [{22, 80, 8181}] * 3
     rules = on_each(servers, lambda m: m.sh("nft list ruleset"))
     assert "fd00:1::" not in "".join(rules) and rules[0].count("jump stead-") == 3
@@ -80,8 +80,9 @@ def test_the_advice_makes_the_rules_of_nftables_last(world):
 def test_mistakes_are_refused(world):
     (nftables, _, firewalld), stranger = world
     for options, message in {"--from 10.0.0.1": "leaves out", "--from lan": "no address", "--role worker": "is a server",
-                             "--listeners 0": "a port is", "--services dns": "no optional", "--clients ::1": "needs --from"}.items():
+                             "--listeners 0": "a port is", "--services dns": "no optional"}.items():
         assert message in refusal(nftables, f"stead firewall --apply {options}")
+    assert "needs --from" in refusal(stranger, "stead firewall --role worker --clients ::1")
     assert "give --role" in refusal(stranger, "stead firewall")
     assert "found neither" in refusal(stranger, "stead firewall --role worker --apply")
     assert "could close a port" in refusal(firewalld, f"firewall-cmd --add-port 2222/tcp; {APPLY}")

@@ -8,6 +8,7 @@
 #include "fleet/machine/service.h"
 
 #define FLANNEL_STATE    "/var/lib/stead-flannel/state.json"
+#define SOURCES_FILE     "/etc/stead/firewall.json"
 #define LISTENERS_PREFIX "vulcand/listeners/"
 #define RULESET_MAX      (64u << 20) /* kube-proxy has some kilobytes of rules for each service. */
 #define LIST_TIMEOUT_NS  (60 * NS_PER_S)
@@ -29,7 +30,7 @@ static const struct opt table[] = {
     OPT_BOOL("apply", struct options, apply, .help = "run the commands instead of printing them"),
     OPT_BOOL("remove", struct options, remove, .help = "take stead's rules out again"),
     OPT_ENUM("for", struct options, kind, .choices = kind_names, .def = "active", .help = "which firewall gets the rules"),
-    OPT_LIST("from", struct options, from, .arg = "CIDR,...", .help = "the networks of the fleet's machines, also of future ones (default: anywhere)"),
+    OPT_LIST("from", struct options, from, .arg = "CIDR,...", .help = "the networks of the fleet's machines, also of future ones (default: those that were last applied, or anywhere)"),
     OPT_LIST("clients", struct options, clients, .arg = "CIDR,...", .help = "with --from, further networks that may use the agent, etcd, vault, DNS and Kubernetes' API"),
     OPT_STR("role", struct options, role, .arg = "ROLE", .help = "worker or server, for a machine that is in no fleet yet"),
     OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "some of flannel, skydns, vulcand, locksmith and kubernetes, or none (default: the fleet's, or all but kubernetes)"),
@@ -243,9 +244,56 @@ static int apply(const char *script, struct err *e)
     return r;
 }
 
+static char **words_of(struct arena *a, const struct json *array)
+{
+    char **words =
+        array && array->n ? (char **)arena_alloc(a, (array->n + 1) * sizeof *words) : NULL;
+    size_t n = 0;
+
+    if (!words)
+        return NULL;
+    json_each (word, array)
+        words[n++] = arena_dup(a, word->text.p, word->text.n);
+    words[n] = NULL;
+    return words;
+}
+
+/* The command is typed again for each new listener, and must not then open the ports to everybody.
+ */
+static int recall_sources(struct fleet *f, struct options *o, struct err *e)
+{
+    struct json *last = NULL;
+    const char *text = "";
+    const int r = o->from || o->remove ? -ENOENT : fleet_read_file(f, SOURCES_FILE, &text, e);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    if (json_parse_object(&f->a, slice_str(text), &last, e) < 0)
+        return err_wrap(e, ERR_MALFORMED, SOURCES_FILE);
+    o->from = words_of(&f->a, json_get(last, "from"));
+    o->clients = o->clients ?: words_of(&f->a, json_get(last, "clients"));
+    return 0;
+}
+
+static int remember_sources(struct fleet *f, const struct options *o, struct err *e)
+{
+    struct json *last = json_obj(&f->a), *from = json_arr(&f->a), *clients = json_arr(&f->a);
+
+    if (!o->from)
+        return fleet_remove_file(SOURCES_FILE, e);
+    for (char **text = o->from; *text; text++)
+        json_add(from, json_cstr(&f->a, *text));
+    for (char **text = o->clients; text && *text; text++)
+        json_add(clients, json_cstr(&f->a, *text));
+    json_set_cstr(last, "from", from);
+    json_set_cstr(last, "clients", clients);
+    return fleet_write_file(f, SOURCES_FILE, text_copy(&f->a, json_text(&f->a, last)), 0644, NULL,
+                            e);
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
-    const struct options *o = options;
+    struct options given = *(const struct options *)options, *o = &given;
     struct firewall_script s = {&f->a};
     cleanup_free char *script = NULL;
     const char *names = "";
@@ -254,7 +302,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
     /* After su and under cron, root's PATH lacks the directory of nft and ufw. */
     setenv("PATH", text_fmt(&f->a, "%s:/usr/sbin", getenv("PATH") ?: "/usr/bin"), 1);
-    int r = choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &s.chains, e);
+    int r = recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &s.chains, e);
     if (r < 0)
         return r;
     if (!(s.out = open_memstream(&script, &size)))
@@ -268,7 +316,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     }
     if (fclose(s.out) != 0)
         return err_set(e, -errno, "write the commands");
-    if (r < 0 || (o->apply && (r = apply(script, e)) < 0))
+    if (r < 0 || (o->apply && (r = apply(script, e) ?: remember_sources(f, o, e)) < 0))
         return r;
     if (o->apply)
         printf("The fleet's rules are %s %s.\n", o->remove ? "removed from" : "in", names);
