@@ -2,10 +2,8 @@
 #include "fleet/agent/agent_internal.h"
 
 #include <malloc.h>
-#include <sys/mman.h>
 
 #include "base/log.h"
-#include "crypto/locked.h"
 #include "fleet/client/api.h"
 #include "fleet/pki/cert.h"
 #include "fleet/remote/requests.h"
@@ -126,23 +124,14 @@ static int enqueue(struct agent *agent, struct job *job)
     return 0;
 }
 
-/* The kernel takes back no locked page from within the heap, and logs leave megabytes of those. The
- * lock is lifted for that moment, but only while no task runs that could hold an unseal key. */
 void agent_release_memory(struct agent *agent)
 {
-    const bool idle = agent->jobs.next == &agent->jobs && !agent->attester.running;
-    bool used = false;
+    const bool idle = agent->jobs.next == &agent->jobs;
 
-    for (size_t i = QUEUE_LOGS; idle && i < QUEUES; i++) {
-        if (!agent->queues[i])
-            continue;
-        pool_drain(take_ptr(&agent->queues[i]), NULL, NULL);
-        used = true;
-    }
-    const bool unlocked = used && locked_process(true) == 0 && munlockall() == 0;
+    for (size_t i = QUEUE_LOGS; idle && i < QUEUES; i++)
+        if (agent->queues[i])
+            pool_drain(take_ptr(&agent->queues[i]), NULL, NULL);
     (void)malloc_trim(0);
-    if (unlocked && locked_process(true) < 0)
-        log_warn("agent", "memory is no longer locked");
 }
 
 static int read_request(struct agent *agent, struct job *job)
