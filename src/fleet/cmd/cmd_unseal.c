@@ -71,7 +71,12 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     const struct options *o = options;
     struct unsealing u = {0};
     size_t n = 0, sealed = 0, opened = 0, failed = 0;
-    int r = fleet_load_member(f, ROLE_SERVER, e) ?: fleet_retry(f, START_WAIT_S, read_state, &u, e);
+    int r = fleet_load(f, e);
+
+    /* A server that has not finished joining may vote already. */
+    if (r == 0 && (f->stage != STAGE_JOINING || f->self.role != ROLE_SERVER))
+        r = fleet_load_member(f, ROLE_SERVER, e);
+    r = r ?: fleet_retry(f, START_WAIT_S, read_state, &u, e);
 
     if (r < 0)
         return r;

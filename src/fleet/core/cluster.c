@@ -27,11 +27,13 @@ static const struct rule removal[] = {
 };
 /* clang-format on */
 
+/* An unfinished move has changed the member's URL, and one that has not started has no name. */
 struct member *cluster_member(const struct cluster *c, const struct machine *m)
 {
-    return m->role == ROLE_SERVER
-               ? members_find(&c->etcd, text_url(c->a, m->address, PORT_ETCD_PEER))
-               : NULL;
+    if (m->role != ROLE_SERVER)
+        return NULL;
+    return members_find(&c->etcd, text_url(c->a, m->address, PORT_ETCD_PEER))
+               ?: members_find_name(&c->etcd, m->name);
 }
 
 static struct member *node_of(const struct cluster *c, const struct machine *m)
@@ -123,7 +125,7 @@ int cluster_plan_removal(struct cluster *c, const char *name, struct change *ret
             return err_say(e, ERR_IN_USE,
                            "%s is being removed itself, so it removes no other server",
                            c->self->name);
-        /* Only a member can be unsealed, and can let the others finish their joins. */
+        /* A join is finished through another server, so a member has to stay. */
         if (c->stage != STAGE_MEMBER)
             return err_say(e, ERR_UNAVAILABLE, "%s has not finished joining", c->self->name);
     }

@@ -124,13 +124,14 @@ static bool is_in_fleet(enum stage stage)
 }
 
 /* A copy of a disk has the key of its original, and would act in its place. */
-static int refuse_copy(const struct machine *self, struct err *e)
+static int refuse_copy(const struct observed *o, struct err *e)
 {
-    return err_say(e, ERR_CONFIG,
-                   "this machine has the files of the %s %s, but not its address %s: if the "
-                   "address has changed, type 'stead move'; "
-                   "only if this is a copy of that machine's disk, type 'stead leave --local'",
-                   role_names[self->role], self->name, self->address);
+    return err_say(
+        e, ERR_CONFIG,
+        "this machine has the files of the %s %s, but not its address %s: give it that address "
+        "again%s; only if this is a copy of that machine's disk, type 'stead leave --local'",
+        role_names[o->self->role], o->self->name, o->self->address,
+        o->stage == STAGE_MEMBER ? ", or type 'stead move'" : "");
 }
 
 static int check_leaving(const struct wanted *w, const struct observed *o, struct err *e)
@@ -145,7 +146,7 @@ static int check_leaving(const struct wanted *w, const struct observed *o, struc
     if (w->end_fleet)
         return 0;
     if (!o->has_address)
-        return w->local ? 0 : refuse_copy(o->self, e);
+        return w->local ? 0 : refuse_copy(o, e);
     if (only_server)
         return err_say(e, ERR_CONFIG,
                        "this is the only server, and it has all of the fleet's data: let another "
@@ -181,7 +182,7 @@ int lifecycle_check(const struct wanted *w, const struct observed *o, struct err
                        "this machine is the %s %s of a fleet, and a restore needs one that is in "
                        "none: choose a blank machine, or type 'stead leave --local' first",
                        role_names[o->self->role], o->self->name);
-    return o->has_address ? 0 : refuse_copy(o->self, e);
+    return o->has_address ? 0 : refuse_copy(o, e);
 }
 
 static unsigned conditions_of(enum stage way, const struct wanted *w, const struct observed *o)

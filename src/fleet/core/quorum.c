@@ -10,6 +10,14 @@ struct member *members_find(const struct members *all, const char *peer_url)
     return NULL;
 }
 
+struct member *members_find_name(const struct members *all, const char *name)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (strcmp(all->v[i].name, name) == 0)
+            return &all->v[i];
+    return NULL;
+}
+
 size_t quorum_count_voters(const struct members *all)
 {
     size_t n = 0;

@@ -19,7 +19,8 @@ struct members {
     size_t n;
 };
 
-/* Returns NULL if no member has this peer URL. */
+/* These return NULL if there is no such member. */
+struct member *members_find_name(const struct members *all, const char *name);
 struct member *members_find(const struct members *all, const char *peer_url);
 size_t quorum_count_voters(const struct members *all);
 

@@ -83,21 +83,12 @@ static int move_subnets(struct fleet *f, const struct machine *m, const char *to
     return r < 0 ? err_wrap(e, r, "move the pod subnet of %s", m->name) : 0;
 }
 
-/* An interrupted move has changed the member's URL, but not its name. */
-static const struct member *find_member(const struct members *all, const char *name)
-{
-    for (size_t i = 0; i < all->n; i++)
-        if (strcmp(all->v[i].name, name) == 0)
-            return &all->v[i];
-    return NULL;
-}
-
 /* vault cannot change the address of one node among several. */
 static int remove_raft_node(struct fleet *f, const struct machine *m, bool dry_run, struct err *e)
 {
     struct members nodes = {0};
     const int r = vault_raft_members(f, &nodes, e);
-    const struct member *node = find_member(&nodes, m->name);
+    const struct member *node = members_find_name(&nodes, m->name);
 
     if (r < 0 || !node)
         return r;
@@ -111,7 +102,7 @@ static int remove_raft_node(struct fleet *f, const struct machine *m, bool dry_r
 static int move_server(struct fleet *f, const struct machine *m, struct members *members,
                        const char *address, bool dry_run, struct err *e)
 {
-    const struct member *member = find_member(members, m->name);
+    const struct member *member = members_find_name(members, m->name);
     int r = 0;
 
     if (!member)

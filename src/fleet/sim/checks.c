@@ -133,6 +133,9 @@ void check_leftovers(struct world *w)
 {
     bool current[KEYS_MAX] = {0};
 
+    if (w->data.overtaken)
+        return;
+
     world_each(h, w)
     {
         const struct record *r = &w->data.records[h->i];

@@ -183,6 +183,12 @@ int job_tick(struct world *w, struct host *server, struct job *job)
                                          : "";
 
     assert(handlers[step].name);
+    const struct record *now = &w->data.records[job->target->i];
+    if (step > STEP_ADD_RECORD && step < STEP_CONFIRM_ADMISSION && !job->overtaken &&
+        (now->removing || now->key != job->record.key)) {
+        job->overtaken = true;
+        w->data.overtaken++;
+    }
     int r = handlers[step].run ? handlers[step].run(w, server, job) : 0;
     r = sim_count(w, name, server, step, MIN(r, 0));
     /* No decision can foresee a fault. */
@@ -191,6 +197,7 @@ int job_tick(struct world *w, struct host *server, struct job *job)
                  w->leader ? "vault" : "etcd", handlers[step].name);
     if (r == 0 && job->at < job->steps.n)
         return PENDING;
+    w->data.overtaken -= job->overtaken && (r == 0 || r == ERR_IN_USE);
     job->target = NULL;
     return r;
 }
@@ -230,6 +237,7 @@ int job_begin_removal(struct world *w, struct host *server, struct job *job, str
                         0,
                         target,
                         w->data.records[target->i],
+                        false,
                         change.staying ? change.staying->revision : 0,
                         change.member ? change.member->id : 0,
                         change.successor ? change.successor->id : 0,

@@ -228,10 +228,15 @@ static bool mend(struct world *w, struct host *h, unsigned pass)
         (void)type(w, h, stage, 0);
     else if (!pick_server(w, NULL))
         return false;
-    else if (stage != STAGE_NONE && (record->key != h->files.key || is_stranded(w, h)))
+    else if (stage != STAGE_NONE &&
+             ((record->key != h->files.key && (h->files.listed || stage == STAGE_MEMBER)) ||
+              is_stranded(w, h)))
         leave_alone(w, h);
     /* A backup from the middle of its admission has its record without its rights. */
     else if (stage == STAGE_MEMBER && h->files.key <= w->restored_key && !has_rights(w, h))
+        leave(w, h, 0);
+    /* The fleet may have too many servers, or a removal may have come between two attempts. */
+    else if (stage == STAGE_JOINING && h->files.role == ROLE_SERVER && pass > HEAL_PASSES / 2)
         leave(w, h, 0);
     else if (stage == STAGE_JOINING)
         (void)type(w, h, pass % 2 ? STAGE_MEMBER : STAGE_JOINING, 0);
@@ -269,9 +274,11 @@ static bool mend_all(struct world *w, unsigned pass)
     if (!has_server)
         (w->founded ? restore : init)(w, w->hosts, 0);
     /* Servers have to unseal each other, so the keys are typed only if none can. */
-    const struct host *from = pick_server(w, NULL);
-    if (from && (!w->active || w->life.manual_unseal || model_read_etcd(w, w->active) < 0))
-        unseal(w, from);
+    const bool by_hand = !w->active || w->life.manual_unseal || model_read_etcd(w, w->active) < 0;
+    world_each_seat(from, w) if (by_hand && from->memory.running & UNIT_VAULT &&
+                                 w->data.records[from->i].key == from->files.key &&
+                                 (from->files.stage == STAGE_MEMBER ||
+                                  from->files.stage == STAGE_JOINING)) unseal(w, from);
     return done;
 }
 
@@ -291,7 +298,7 @@ static void heal(struct world *w, struct host *unused, int64_t n)
                                     : "a command or a removal never finishes";
         if (problem)
             continue;
-        w->reboot_lock = NULL;
+        w->reboot_lock = NULL; /* The operator releases the lock of a machine that is gone. */
         check_leftovers(w);
         return;
     }

@@ -38,6 +38,9 @@ struct data {
     unsigned logins[LIFE_MACHINES_MAX]; /* The key with which that name logs in to vault. */
     bool nodes[LIFE_MACHINES_MAX];
     bool users[KEYS_MAX], subnets[KEYS_MAX];
+    /* Admissions that a removal has overtaken, and that have not undone their grants. If their
+     * server fails just then, nothing does. */
+    unsigned overtaken;
     bool has_ca, has_kubernetes_ca, has_pod_network;
     unsigned seal_key, host_key; /* The fleet's seal key, and the one that opens the TLS host. */
     uint64_t writes, secrets;    /* How many were acknowledged. */
@@ -49,6 +52,7 @@ struct job {
     size_t at;
     struct host *target;  /* NULL if there is no job. */
     struct record record; /* The target's, as it was read. */
+    bool overtaken;
     int64_t own_revision;
     uint64_t member, successor;
     uint64_t faults; /* The world's number when the steps were chosen. */
