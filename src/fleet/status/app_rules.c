@@ -67,6 +67,10 @@ void app_add_unit(struct arena *a, struct app_list *list, const struct app_unit 
     /* systemd calls a unit failed if its pod ends with the status 143 when it is stopped. */
     if (!u->has_job && ((failed && u->stopped) || (inactive && !u->skipped)))
         return;
+    /* systemd-run gives such a name to a command that was run once, and that nothing starts again.
+     */
+    if (failed && strncmp(u->name, "run-", strlen("run-")) == 0)
+        return;
     if (failed || !u->oneshot)
         add(a, list, judge_unit(u));
 }
