@@ -183,6 +183,7 @@ foreach name, dir : {
   'admission': 'update',
   'alert': 'monitor',
   'attestation': 'trust',
+  'cluster': 'core',
   'facts': 'status',
   'firewall': 'firewall',
   'keys': 'config',

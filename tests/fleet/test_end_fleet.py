@@ -75,3 +75,14 @@ def test_systemd_restarts_a_member_that_is_ended_before_it_is_ready():
         a.until("systemctl show -P StatusText stead-etcd | grep 'waiting for a leader'")
         a.sh("systemctl kill stead-etcd")  # A time-out of the start sends the same signal.
         a.until("systemctl show -P NRestarts stead-etcd | grep -x 1")
+
+
+def test_a_repair_finishes_a_join_without_its_token():
+    with Machines() as machines:
+        a, w = machines.boot_all("a", "w")
+        fleet = Fleet(a, "--services", "skydns")
+        broken = "/etc/systemd/system/stead-skydns.service.d"
+        w.sh(f"mkdir {broken}; printf '[Service]\\nExecStartPre=false\\nRestart=no\\n' >{broken}/x.conf; systemctl daemon-reload")
+        assert "start stead-skydns" in refusal(w, fleet.join_line["worker"])
+        a.sh("stead token --revoke; stead status", status=1)
+        w.sh(f"rm -r {broken}; systemctl daemon-reload; stead repair; stead ready")

@@ -19,7 +19,7 @@ static bool works(const struct world *w, const struct host *h, enum probe_kind k
     const bool results[PROBE_KINDS] = {
         [PROBE_WRITE] = h->files.client_settings && model_write_etcd(w, h) == 0,
         [PROBE_SECRET] = reads_secret(w, h),
-        [PROBE_NAME] = services && model_read_etcd(w, h) == 0,
+        [PROBE_NAME] = services && !h->memory.dns_blocked && model_read_etcd(w, h) == 0,
         [PROBE_PACKET] = services && h->files.rkt_network && w->data.subnets[h->files.key],
         [PROBE_BALANCER] =
             h->files.role == ROLE_WORKER ||

@@ -26,6 +26,7 @@ static const struct {
     [ACTION_EMPTY_DISK] = {"empty-disk", 1},
     [ACTION_FULL_DISK] = {"full-disk", 2},
     [ACTION_PARTITION] = {"partition", 2},
+    [ACTION_BLOCK_DNS] = {"block-dns", 1},
     [ACTION_WRONG_CLOCK] = {"wrong-clock", 2},
     [ACTION_CLONE] = {"clone", 1},
     [ACTION_HEAL] = {"heal", 4},

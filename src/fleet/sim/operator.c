@@ -169,6 +169,11 @@ static void partition(struct world *w, struct host *h, int64_t n)
     h->partitioned = true;
 }
 
+static void block_dns(struct world *w, struct host *h, int64_t n)
+{
+    h->memory.dns_blocked = h->on;
+}
+
 static void wrong_clock(struct world *w, struct host *h, int64_t n)
 {
     h->skew_s = n;
@@ -228,9 +233,9 @@ static bool mend(struct world *w, struct host *h, unsigned pass)
         (void)type(w, h, stage, 0);
     else if (!pick_server(w, NULL))
         return false;
-    else if (stage != STAGE_NONE &&
-             ((record->key != h->files.key && (h->files.listed || stage == STAGE_MEMBER)) ||
-              is_stranded(w, h)))
+    else if (stage != STAGE_NONE && ((record->key != h->files.key &&
+                                      (record->key || h->files.listed || stage == STAGE_MEMBER)) ||
+                                     is_stranded(w, h)))
         leave_alone(w, h);
     /* A backup from the middle of its admission has its record without its rights. */
     else if (stage == STAGE_MEMBER && h->files.key <= w->restored_key && !has_rights(w, h))
@@ -288,7 +293,7 @@ static void heal(struct world *w, struct host *unused, int64_t n)
 
     world_each(h, w)
     {
-        h->partitioned = h->disk_full = false;
+        h->partitioned = h->disk_full = h->memory.dns_blocked = false;
         h->skew_s = 0;
         host_boot(w, h);
     }
@@ -325,6 +330,7 @@ void operator_play(struct world *w, const struct event *event)
         [ACTION_EMPTY_DISK] = empty_disk,
         [ACTION_FULL_DISK] = full_disk,
         [ACTION_PARTITION] = partition,
+        [ACTION_BLOCK_DNS] = block_dns,
         [ACTION_WRONG_CLOCK] = wrong_clock,
         [ACTION_CLONE] = clone_disk,
         [ACTION_HEAL] = heal,

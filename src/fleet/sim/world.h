@@ -92,6 +92,7 @@ struct host {
     struct memory {
         unsigned running;
         bool unsealed, was_unsealed;
+        bool dns_blocked;       /* By a firewall, which only a probe notices. */
         bool etcd_up, vault_up; /* It is part of a quorum. */
         uint64_t app_serves_at;
         struct command command;

@@ -203,6 +203,11 @@ class Player:
         host.partition(True)
         return DONE
 
+    def block_dns(self, host: Host, _: int) -> str:
+        host.sh("nft 'add table inet life; add chain inet life dns { type filter hook input priority 0; }; "
+                "add rule inet life dns udp dport 53 drop'")
+        return DONE
+
     def wrong_clock(self, host: Host, seconds: int) -> str:
         host.set_clock(seconds)
         return DONE

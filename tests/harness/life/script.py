@@ -3,7 +3,7 @@ import dataclasses
 import re
 
 COMMANDS = ("init", "join-server", "join-worker", "leave", "repair", "remove", "restore", "upgrade", "backup", "reboot")
-FAULTS = ("crash", "boot", "empty-disk", "full-disk", "partition", "wrong-clock", "clone")
+FAULTS = ("crash", "boot", "empty-disk", "full-disk", "partition", "block-dns", "wrong-clock", "clone")
 ACTIONS = (*COMMANDS, *FAULTS, "write", "wait", "heal", "check")
 SWITCHES = ("tls-host", "kubernetes", "attestation", "manual-unseal")
 MACHINES_MAX = 200  # They share a /24 with a clone and the gateway.

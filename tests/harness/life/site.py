@@ -52,6 +52,8 @@ def unavailable() -> dict[str, str]:
         reasons["attestation"] = "it needs swtpm and tpm2-tools"
     if not os.path.exists(program("rkt-clock.so")):
         reasons["wrong-clock"] = "rkt-clock.so is not built"
+    if not shutil.which("nft"):
+        reasons["block-dns"] = "it needs nft"
     return reasons
 
 
@@ -141,6 +143,8 @@ class Host(Machine):
             self.partition(False)
         if self.disk_full:
             self.fill_disk(False)
+        if shutil.which("nft"):
+            self.sh("nft 'add table inet life; delete table inet life'")
         put_back = self.stage == "member" and self.emptied_key == self.key
         if put_back:
             self.sh(MOVE_DATA.format(source="/var/aside", target="/var/lib"))

@@ -1,0 +1,81 @@
+/* What the simulation reaches too rarely to guard it. */
+#include "fleet/core/cluster.h"
+
+#include <setjmp.h>
+
+#include <cmocka.h>
+
+enum { A, B, C, D, SERVERS };
+
+struct fixture {
+    struct arena arena;
+    struct machine machines[SERVERS];
+    struct member members[SERVERS];
+    struct roster roster;
+    struct cluster cluster;
+    struct change change;
+};
+
+/* Four servers vote, of which d is down. Server a decides. */
+static int set_up(void **state)
+{
+    struct fixture *f = *state = xcalloc(1, sizeof *f);
+    struct arena *a = &f->arena;
+
+    arena_init(a, (size_t)ARENA_MAX);
+    for (unsigned i = 0; i < SERVERS; i++) {
+        const char *name = text_fmt(a, "%c", 'a' + i), *address = text_fmt(a, "10.0.0.%u", 1 + i);
+        f->machines[i] = (struct machine){name, address, name, ROLE_SERVER, .revision = 1 + i};
+        f->members[i] =
+            (struct member){1 + i, name, text_url(a, address, PORT_ETCD_PEER), true, i != D};
+    }
+    f->roster = (struct roster){.machines = f->machines, .n = SERVERS};
+    f->cluster = (struct cluster){a, &f->roster, f->machines, STAGE_MEMBER, {f->members, SERVERS}};
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    arena_deinit(&((struct fixture *)*state)->arena);
+    free(*state);
+    return 0;
+}
+
+static int plan(struct fixture *f, const char *name)
+{
+    return cluster_plan_removal(&f->cluster, name, &f->change, &(struct err){0});
+}
+
+static void two_removals_do_not_count_on_each_other(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_int_equal(plan(f, "b"), 0);
+    assert_int_equal(plan(f, "c"), 0);
+    assert_int_equal(f->change.steps.n, 2);
+    assert_int_equal(f->change.steps.v[1], STEP_DECIDE_AGAIN);
+    f->machines[B].removing = f->machines[C].removing = true;
+    assert_int_equal(plan(f, "b"), 0);
+    assert_int_equal(plan(f, "c"), ERR_UNAVAILABLE);
+    assert_int_equal(plan(f, "d"), 0);
+}
+
+static void a_removal_finds_the_member_of_an_unfinished_move(void **state)
+{
+    struct fixture *f = *state;
+
+    f->members[D].peer_url = "https://10.0.0.99:2380";
+    assert_int_equal(plan(f, "d"), 0);
+    assert_ptr_equal(f->change.member, &f->members[D]);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(two_removals_do_not_count_on_each_other, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_removal_finds_the_member_of_an_unfinished_move, set_up,
+                                        tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
