@@ -23,14 +23,15 @@ join-worker m3 0
 heal m0 0
 write m3 0
 backup m0 0"""
-# This is what the packages' scripts do. vault keeps running, and the settings stay.
+# This is what the packages' scripts do. vault keeps running, and the settings stay. Like them, it ignores a failed reload
+# of vulcand: the new agent reloads it too, for the seal key, and the old process may be gone when the second signal is sent.
 UPGRADE = """cp -RP --remove-destination /opt/new/. /usr/
 cp -Rn /usr/share/stead/settings/. /etc/stead/
 rm -r /opt/new
 systemd-sysusers
 systemctl daemon-reload
 for unit in etcd flanneld skydns locksmithd fleet; do systemctl try-restart stead-$unit; done
-systemctl try-reload-or-restart stead-vulcand"""
+systemctl try-reload-or-restart stead-vulcand || true"""
 OLD_PROCESSES = "ls -l /proc/[0-9]*/exe 2>/dev/null | grep 'libexec/stead.*(deleted)' || true"
 WRITE_PAUSE_S = 0.5
 
