@@ -173,6 +173,22 @@ def test_a_deployment_answers_through_its_service_by_name(cluster):
         assert server.until(f"kubectl exec deploy/{client} -- busybox timeout 20 busybox wget -qO- http://{host}/") == "web"
 
 
+def test_a_crashing_pod_degrades_the_fleet_and_has_a_log(cluster):
+    server, _, _ = cluster
+    spec = dict(containers=[container("echo boom; exit 1", image="example.com/web:1.0")], nodeName="w")
+    server.until("kubectl get serviceaccount default")
+    server.sh("kubectl create -f -", stdin=json.dumps(dict(apiVersion="v1", kind="Pod", metadata=dict(name="crash"), spec=spec)))
+    server.until("kubectl get pod crash | grep -E 'Error +[2-9]'")
+    said = server.sh("stead status || true; stead logs default/crash; kubectl delete pod crash")
+    assert "PROBLEM  w: the application default/crash" in said and "boom" in said
+
+
+def test_a_setting_reaches_each_kubelet(cluster):
+    server, _, _ = cluster
+    server.sh("stead config set kubelet.maxPods 50")
+    server.until("kubectl get nodes -o jsonpath={..capacity.pods} | grep -x '50 50'")
+
+
 def test_the_agents_pass_on_the_metrics_of_kubernetes(cluster):
     server, _, fleet = cluster
     scraper = issue_scraper(fleet, server)

@@ -105,6 +105,10 @@ void app_add_pod(struct arena *a, struct app_list *list, const struct json *pod,
         const char *reason =
             text_member(a, json_get(json_get(container, "state"), "waiting"), "reason");
         runs |= id && json_get(containers, id + 1);
+        /* After each crash, kubelet takes many seconds to report CrashLoopBackOff again. */
+        if (json_get(json_get(container, "state"), "terminated") &&
+            json_get(json_get(container, "lastState"), "terminated"))
+            reason = "CrashLoopBackOff";
         if (strstr(reason, "BackOff") || strstr(reason, "Err"))
             app = (struct app_fact){app.name, text_fmt(a, "is not ready: %s", reason), APP_FAILS};
     }
