@@ -201,7 +201,7 @@ static int survey(struct fleet *f, struct firewall_survey *ret, struct err *e)
 
 /* A packet has to pass every firewall, so all that are active get the rules. */
 static int choose_kinds(struct fleet *f, int kind, bool ret[static KINDS],
-                        const struct firewall_chain **ret_chains, struct err *e)
+                        struct firewall_survey *ret_found, struct err *e)
 {
     struct firewall_survey found = {0};
 
@@ -212,7 +212,7 @@ static int choose_kinds(struct fleet *f, int kind, bool ret[static KINDS],
     const int r = survey(f, &found, e) ?: unit_is_running(f, "firewalld", e);
     if (r < 0)
         return r;
-    *ret_chains = found.chains;
+    *ret_found = found;
     ret[NFTABLES] = found.chains != NULL;
     if (kind == NFTABLES)
         return found.chains ? 0
@@ -295,6 +295,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     struct options given = *(const struct options *)options, *o = &given;
     struct firewall_script s = {&f->a};
+    struct firewall_survey found = {0};
     cleanup_free char *script = NULL;
     const char *names = "";
     bool chosen[KINDS] = {0};
@@ -302,9 +303,10 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
     /* After su and under cron, root's PATH lacks the directory of nft and ufw. */
     setenv("PATH", text_fmt(&f->a, "%s:/usr/sbin", getenv("PATH") ?: "/usr/bin"), 1);
-    int r = recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &s.chains, e);
+    int r = recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &found, e);
     if (r < 0)
         return r;
+    s.chains = found.chains;
     if (!(s.out = open_memstream(&script, &size)))
         return err_set(e, -errno, "write the commands");
     fprintf(s.out, "#!/bin/sh\nset -e\n");
@@ -325,12 +327,17 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (s.rules && f->stage == STAGE_NONE)
         fprintf(stderr, "Type this again once the machine is in a fleet, whose networks and "
                         "listeners may differ.\n");
+    if (s.rules && found.output_drops)
+        fprintf(stderr, "Warning: an output chain drops by default, and stead adds no rules to it. "
+                        "It has to accept packets to loopback, the fleet's machines and pods.\n");
     if (s.rules && !o->from)
         fprintf(stderr, "Warning: without --from, anybody may connect to these ports, and send "
                         "packets to pods.\n");
+    /* The file's last line may lack its newline. */
     if (s.rules && chosen[NFTABLES] && !has_line(f, "/etc/nftables.conf", FIREWALL_NFT_INCLUDE))
-        fprintf(stderr, "To keep the rules after a reboot, type:\n  echo '" FIREWALL_NFT_INCLUDE
-                        "' >>/etc/nftables.conf\n");
+        fprintf(stderr,
+                "To keep the rules after a reboot, type:\n  printf '\\n" FIREWALL_NFT_INCLUDE
+                "\\n' >>/etc/nftables.conf\n");
     return 0;
 }
 

@@ -43,7 +43,8 @@ static bool read_rules(struct arena *a, const struct json *items, struct firewal
 static bool filters_ip(const struct json *chain)
 {
     return has(chain, "type", "filter") &&
-           (has(chain, "hook", "input") || has(chain, "hook", "forward")) &&
+           (has(chain, "hook", "input") || has(chain, "hook", "forward") ||
+            has(chain, "hook", "output")) &&
            (has(chain, "family", "inet") || has(chain, "family", "ip") ||
             has(chain, "family", "ip6"));
 }
@@ -73,6 +74,10 @@ int firewall_survey(struct arena *a, struct slice ruleset, struct firewall_surve
         if (!read_rules(a, json_get(all, "nftables"), &c) && !has(chain, "policy", "drop") &&
             !c.jumps->n)
             continue;
+        if (has(chain, "hook", "output")) {
+            ret->output_drops = true;
+            continue;
+        }
         if (is_of_iptables(chain)) {
             ret->iptables_drops |= !c.forward; /* flanneld opens FORWARD itself. */
             continue;

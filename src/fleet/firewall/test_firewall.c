@@ -1,4 +1,4 @@
-#include "fleet/firewall/rules.h"
+#include "fleet/firewall/script.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -103,9 +103,25 @@ static void the_default_listener_follows_the_config(void **state)
     }
 }
 
+static void an_output_chain_that_drops_is_reported_and_gets_no_rules(void **state)
+{
+    for (int drops = 0; drops < 2; drops++) {
+        const char *ruleset = text_fmt(
+            &arena,
+            "{\"nftables\":[{\"chain\":{\"family\":\"inet\",\"table\":\"t\",\"name\":\"out\","
+            "\"type\":\"filter\",\"hook\":\"output\",\"policy\":\"%s\"}}]}",
+            drops ? "drop" : "accept");
+        struct firewall_survey found;
+        assert_int_equal(firewall_survey(&arena, slice_str(ruleset), &found, NULL), 0);
+        assert_int_equal(found.output_drops, drops);
+        assert_null(found.chains);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_output_chain_that_drops_is_reported_and_gets_no_rules),
         cmocka_unit_test(each_source_gets_only_its_ports),
         cmocka_unit_test(the_default_listener_follows_the_config),
         cmocka_unit_test(ports_follow_the_backend_and_the_listeners),
