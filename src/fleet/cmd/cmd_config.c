@@ -1,6 +1,7 @@
 /* stead config set, unset and apply, and the service that they start on each machine. */
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/utf8.h"
 #include "cli/ask.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
@@ -31,21 +32,38 @@ static const struct opt table[] = {
     OPT_END,
 };
 
-/* A secret may have several lines. Any other value has one, which unseal keys may follow. */
-static int read_value(struct fleet *f, bool secret, const char **ret, struct err *e)
+/* Drops what editors add: a byte order mark, surrounding blanks, and the CR of each CRLF. */
+static const char *clean_value(struct arena *a, struct slice text)
 {
-    if (!secret || isatty(STDIN_FILENO)) {
-        cleanup_free char *line = secret ? ask_secret("Value: ") : ask_line(NULL);
-        *ret = text_copy(&f->a, slice_str(line));
+    text = slice_trim(utf8_skip_mark(text), " \t\r\n");
+    char *value = arena_alloc(a, text.n + 1), *end = value;
+
+    assert(value);
+    for (size_t i = 0; i < text.n; i++)
+        if (text.p[i] != '\r' || text.p[i + 1] != '\n')
+            *end++ = (char)text.p[i];
+    *end = 0;
+    return value;
+}
+
+/* Unseal keys may follow the one line of a service's setting. Any other value is the whole input.
+ */
+static int read_value(struct fleet *f, const struct config_key *own, const char **ret,
+                      struct err *e)
+{
+    if (!own || isatty(STDIN_FILENO)) {
+        cleanup_free char *line = own && own->secret ? ask_secret("Value: ") : ask_line(NULL);
+        *ret = clean_value(&f->a, slice_str(line));
         explicit_bzero(line, strlen(line));
         return 0;
     }
     cleanup_buf struct buf input = {.max = CONFIG_VALUE_MAX + strlen("\r\n")};
     const int r = file_read_fd(STDIN_FILENO, &input);
-    const struct slice value = slice_trim(buf_slice(&input), "\r\n");
-    *ret = text_copy(&f->a, value);
+    const struct slice text = buf_slice(&input);
+    const bool has_nul = text.n && memchr(text.p, 0, text.n);
+    *ret = clean_value(&f->a, text);
     buf_wipe(&input);
-    if (r == -ENOBUFS || strlen(*ret) != value.n)
+    if (r == -ENOBUFS || has_nul)
         return err_say(e, ERR_USAGE, "a value has at most %d bytes, and no NUL", CONFIG_VALUE_MAX);
     return r < 0 ? err_set(e, r, "read standard input") : 0;
 }
@@ -56,7 +74,7 @@ static int take_value(struct fleet *f, char *argument, struct config_change *c, 
     const bool secret = k && k->secret;
 
     if (strcmp(argument, "-") == 0)
-        return read_value(f, secret, &c->value, e);
+        return read_value(f, k, &c->value, e);
     c->value = argument;
     if (!secret)
         return 0;
