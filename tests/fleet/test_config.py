@@ -42,6 +42,13 @@ def test_bad_input_and_a_dry_run_change_nothing(site):
     assert site.a.sh("stead config list") == "" and site.a.sh(FILES) == before
 
 
+def test_a_value_is_read_as_editors_save_it(site):
+    for key, value in ("maintenance-window", "Sat 02:00 4h"), ("backup-command", "cd /tmp\ncat >copy"):
+        site.a.sh(f"stead config set {key} -", stdin=f"\ufeff{value} \n\n".replace("\n", "\r\n"))
+        assert site.a.sh(f"stead config get {key} | cat -A; stead config unset {key} >&2") == value.replace("\n", "$\n") + "$"
+    assert "control character" in refusal(site.a, "stead config set names -", stdin="a.test\nb.test\n")
+
+
 def test_a_lone_server_survives_a_setting_that_breaks_its_etcd(site):
     a = site.a
     a.sh("sed -i 's/^auto-compaction-retention: 24h/auto-compaction-retention: 48h/' /etc/stead/etcd.yaml")

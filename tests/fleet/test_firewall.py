@@ -73,7 +73,7 @@ def test_a_second_run_follows_the_listeners_and_strangers_reach_only_those_and_s
 def test_the_advice_makes_the_rules_of_nftables_last(world):
     (nftables, other, _), _ = world
     advice = nftables.run("stead", "firewall").stderr.splitlines()[-1]
-    nftables.sh(f"{advice}; nft -f /etc/nftables.conf")
+    nftables.sh(f"truncate -s -1 /etc/nftables.conf; {advice}; nft -f /etc/nftables.conf")  # Some editors write no last newline.
     assert open_ports(other, nftables) >= {22, 53, 2379, 2390}
 
 

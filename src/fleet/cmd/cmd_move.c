@@ -263,6 +263,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     printf("%s is at %s now. Change the old address wherever else you use it, as in a pod's --dns, "
            "'stead config' and 'stead firewall'.\n",
            f->self.name, m.address);
+    if (settings_have_service(&f->roster.settings, "kubernetes"))
+        puts("Its Kubernetes pods still use the old address for DNS. Delete them, so that they are "
+             "recreated.");
     if (f->self.role == ROLE_SERVER)
         puts("Whoever has logged in at the old address has to type 'stead login' again.");
     if (stays_sealed(f, &m))
