@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/hex.h"
+#include "base/login_dir.h"
 #include "crypto/digest.h"
 #include "etcd-client/kv.h"
 #include "http-client/http_client.h"
@@ -142,6 +143,11 @@ int fleet_load_member(struct fleet *f, enum role role, struct err *e)
 
     if (r < 0)
         return r;
+    if (f->stage == STAGE_NONE && login_exists())
+        return err_say(
+            e, ERR_CONFIG,
+            "a login is not enough for this command: type it as root on a %s of the fleet",
+            role == ROLE_SERVER ? "server" : "machine");
     if (f->stage != STAGE_MEMBER)
         return stage_check_member(f->stage, e);
     if (role == ROLE_WORKER || f->self.role == ROLE_SERVER)

@@ -65,6 +65,10 @@ def test_the_policy_gives_the_role(site):
     site.dan.sh("openssl x509 -checkend 3600 -in .config/stead/login/client.pem | grep 'will expire'")
 
 
+def test_a_command_for_servers_does_not_advise_founding_a_fleet(site):
+    assert "a login is not enough" in refusal(site.ada, "stead config list")
+
+
 def test_no_role_has_a_higher_ones_rights(site):
     site.dan.sh("stead etcdctl put /shared/k v; stead vault kv put secret/shared/s a=b")
     assert site.rita.sh("stead etcdctl get --print-value-only /shared/k") == "v"

@@ -89,7 +89,7 @@ static void check_ports(struct doctor *d, const struct report *server)
         doctor_problem(d,
                        text_fmt(a,
                                 "It is off, or the network or a firewall is in the way: check "
-                                "'ip route get %s', and the ports in docs/guides/fleet.md.",
+                                "'ip route get %s', and 'stead firewall' there.",
                                 m->address),
                        "no port of %s responds: %s", m->name, strerror(errors[0]));
         return;
@@ -183,7 +183,7 @@ bool doctor_mtu(struct doctor *d)
 
 struct chain {
     struct slice name;
-    bool has_rules, opened_by_flanneld;
+    bool has_rules, opened;
 };
 
 static void on_rule(void *ctx, const struct nlmsghdr *h)
@@ -193,7 +193,10 @@ static void on_rule(void *ctx, const struct nlmsghdr *h)
     if (!slice_eq(nl_attr(h, sizeof(struct nfgenmsg), NFTA_RULE_CHAIN), c->name))
         return;
     c->has_rules = true;
-    c->opened_by_flanneld |= slice_starts(nft_comment_of(h), SLICE_LIT("flanneld "));
+    c->opened |= slice_starts(nft_comment_of(h), SLICE_LIT("flanneld "));
+    /* `stead firewall` adds a jump to a chain with such a name. */
+    const struct slice steps = nl_attr(h, sizeof(struct nfgenmsg), NFTA_RULE_EXPRESSIONS);
+    c->opened |= steps.n && memmem(steps.p, steps.n, "stead-", strlen("stead-"));
 }
 
 /* Pings between machines are not forwarded, as the packets of pods are. The operator's rules are
@@ -213,11 +216,11 @@ static void on_chain(void *ctx, const struct nlmsghdr *h)
     const int r = nft_dump(NFT_MSG_GETRULE, family, table, on_rule, &c);
     const char *name = text_fmt(&d->f->a, "%s %s %s", family == NFPROTO_INET ? "inet" : "ip", table,
                                 (const char *)c.name.p);
-    const char *advice =
-        "It must accept FLANNEL_NETWORK of " SUBNET_ENV_PATH " as source and as destination.";
+    const char *advice = "It must accept FLANNEL_NETWORK of " SUBNET_ENV_PATH
+                         " as source and as destination. 'stead firewall' prints the rules.";
     if (r == 0 && !c.has_rules)
         doctor_problem(d, advice, "the firewall's chain '%s' drops the pods' packets", name);
-    else if (!c.opened_by_flanneld)
+    else if (!c.opened)
         doctor_warning(d, advice,
                        "not checked: whether the firewall's chain '%s' passes the pods' packets",
                        name);

@@ -56,7 +56,8 @@ static void judge_silence(struct judge *j, struct json *row, const struct report
         advice = ASK_DOCTOR;
     } else if (r->code == ERR_USER_NOT_FOUND) {
         text = "does not know this machine";
-        advice = "After a join, that passes within seconds. Otherwise type 'stead doctor' here.";
+        advice = "After a join, that passes within seconds. After a restore, type 'stead move "
+                 "--server ADDRESS' on the worker. Otherwise type 'stead doctor' here.";
     } else if (holds_lock(j, r->machine)) {
         text = "does not respond, and holds the reboot lock";
         advice = "It is probably rebooting.";
