@@ -303,7 +303,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
     /* After su and under cron, root's PATH lacks the directory of nft and ufw. */
     setenv("PATH", text_fmt(&f->a, "%s:/usr/sbin", getenv("PATH") ?: "/usr/bin"), 1);
-    int r = recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &found, e);
+    /* It has its own lock, because a join may be waiting for these very rules. */
+    cleanup_close int lock = fleet_lock("firewall", 0, e);
+    int r = MIN(lock, 0) ?: recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &found, e);
     if (r < 0)
         return r;
     s.chains = found.chains;
@@ -351,5 +353,4 @@ const struct command command_firewall = {
             "Type the command again after adding a listener to the load balancer.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,
-    .exclusive = true,
 };
