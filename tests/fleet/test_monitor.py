@@ -38,6 +38,10 @@ def test_each_server_has_an_audit_log(fleet):
 
 def test_the_fleets_audit_device_gives_way_to_the_operators_and_its_failure_is_shown(fleet):
     made, a, _ = fleet
+    a.sh(f"ln -sf /dev/full {AUDIT_LOG}; systemctl reload stead-vault")
+    a.until("(stead status || true) | grep 'devices cannot write its audit log'")
+    made.vault(a, "kv put secret/while-full k=v")
+    a.sh(f"rm {AUDIT_LOG}; systemctl reload stead-vault")
     made.vault(a, "audit enable file file_path=/var/log/stead-vault/audit.log")
     assert "Read /var/log/stead-vault/audit.log" in made.vault(a, "audit who secret/ 2>&1")
     a.sh(f"ln -sf /dev/full {AUDIT_LOG}; systemctl reload stead-vault")

@@ -1,7 +1,8 @@
 /*
  * audit_log: the audit device that a new fleet's vault gets.
  *
- * It is auxiliary, so a device that the operator adds still sees every request that succeeds.
+ * It is auxiliary, so one server's full disk does not stop the fleet's secrets, and a device that
+ * the operator adds still sees every request that succeeds.
  */
 #ifndef FLEET_AUDIT_LOG_H
 #define FLEET_AUDIT_LOG_H

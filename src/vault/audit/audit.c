@@ -206,9 +206,7 @@ static void tally_add(struct tally *t, const struct device *d, bool works)
 
 static bool tally_fails(const struct tally *t)
 {
-    const bool auxiliary = !t->all[false];
-
-    return t->all[auxiliary] && !t->working[auxiliary];
+    return t->all[false] && !t->working[false];
 }
 
 static bool tally_is_degraded(const struct tally *t)

@@ -2,10 +2,10 @@
  * audit: every request and every answer, told to all devices before anything happens or is given
  * out.
  *
- * At least one enabled device must take the entry, or the request fails. Auxiliary devices count
- * for that only if there are no others. Values are HMAC-SHA256 under the device's own salt. With
- * chain=true an entry carries the hash of the one before it (docs/formats/audit-chain.md). Any
- * thread; a device writes one entry at a time.
+ * At least one enabled device must take the entry, or the request fails. Auxiliary devices do not
+ * count for that, and with no others the request passes. Values are HMAC-SHA256 under the device's
+ * own salt. With chain=true an entry carries the hash of the one before it
+ * (docs/formats/audit-chain.md). Any thread; a device writes one entry at a time.
  */
 #ifndef VAULT_AUDIT_AUDIT_H
 #define VAULT_AUDIT_AUDIT_H

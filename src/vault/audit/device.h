@@ -50,7 +50,7 @@ struct device {
     char uuid[37]; /* of the record in the store */
     char *prefix;  /* before each line */
     bool jsonx, chain;
-    bool auxiliary; /* Beside a device that is not, its entry does not let a request pass. */
+    bool auxiliary; /* It neither lets a request pass nor makes one fail. */
     struct audit_format format;
     uint8_t salt[DEVICE_SALT_MAX];
     uint8_t chain_key[CHAIN_KEY_BYTES];
