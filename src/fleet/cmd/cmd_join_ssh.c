@@ -83,7 +83,7 @@ static int get_token(struct fleet *f, const char *role, struct ssh_host_conf *c,
 
     if (r < 0)
         return r;
-    char *rest = buf_cstr(&out) ? (char *)out.p : NULL;
+    char *rest = arena_dup(&f->a, out.p, out.n);
     for (const char *word, *before = ""; (word = strsep(&rest, " \n")); before = word) {
         if (strncmp(word, "stead1-", strlen("stead1-")) != 0)
             continue;

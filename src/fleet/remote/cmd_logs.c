@@ -138,6 +138,7 @@ static void *read_in_turn(void *reader)
 {
     struct reader *rd = reader;
 
+    assert(rd->streams);
     for (;;) {
         struct stream *next = rd->streams;
         pthread_mutex_lock(&rd->lock);

@@ -213,38 +213,41 @@ static bool has_rights(const struct world *w, const struct host *h)
     return w->data.users[h->files.key] && w->data.logins[h->i] == h->files.key;
 }
 
+/* Whether the machine's only way on is `stead leave`. */
+static bool has_to_leave(const struct world *w, const struct host *h, unsigned pass)
+{
+    /* The certificates of a restore may have expired before it is typed again. */
+    if (h->files.stage == STAGE_RESTORING)
+        return pass > HEAL_PASSES / 4 && !cert_is_valid(h->files.certs[CERT_CLIENT], w->now_s);
+    /* The fleet may have too many servers, or a removal may have come between two attempts. */
+    if (h->files.stage == STAGE_JOINING)
+        return h->files.role == ROLE_SERVER && pass > HEAL_PASSES / 2;
+    /* A backup from the middle of its admission has its record without its rights. */
+    return h->files.stage == STAGE_MEMBER &&
+           (h->disk_empty || (h->files.key <= w->restored_key && !has_rights(w, h)));
+}
+
 /* Types what the machine needs. Returns whether it needed nothing. */
 static bool mend(struct world *w, struct host *h, unsigned pass)
 {
     const struct record *record = &w->data.records[h->i];
     const enum stage stage = h->files.stage;
+    const bool joined = stage == STAGE_MEMBER || stage == STAGE_JOINING;
+    const bool unknown =
+        record->key != h->files.key && (record->key || h->files.listed || stage == STAGE_MEMBER);
 
     if (h->memory.command.id || h->memory.request.target || h->memory.removal.target)
         return false;
-    if (h->disk_empty && stage == STAGE_MEMBER && pass < 2)
-        leave(w, h, 0);
-    else if (h->disk_empty)
+    if (h->disk_empty && (stage != STAGE_MEMBER || pass >= 2))
         set_disk_empty(w, h, false);
-    /* The certificates of a restore may have expired before it is typed again. */
-    else if (stage == STAGE_RESTORING && pass > HEAL_PASSES / 4 &&
-             !cert_is_valid(h->files.certs[CERT_CLIENT], w->now_s))
-        leave(w, h, 0);
-    else if (stage == STAGE_FOUNDING || stage == STAGE_RESTORING || stage == STAGE_LEAVING)
-        (void)type(w, h, stage, 0);
-    else if (!pick_server(w, NULL))
+    else if ((joined || stage == STAGE_NONE) && !pick_server(w, NULL))
         return false;
-    else if (stage != STAGE_NONE && ((record->key != h->files.key &&
-                                      (record->key || h->files.listed || stage == STAGE_MEMBER)) ||
-                                     is_stranded(w, h)))
+    else if (joined && (unknown || is_stranded(w, h)))
         leave_alone(w, h);
-    /* A backup from the middle of its admission has its record without its rights. */
-    else if (stage == STAGE_MEMBER && h->files.key <= w->restored_key && !has_rights(w, h))
+    else if (has_to_leave(w, h, pass))
         leave(w, h, 0);
-    /* The fleet may have too many servers, or a removal may have come between two attempts. */
-    else if (stage == STAGE_JOINING && h->files.role == ROLE_SERVER && pass > HEAL_PASSES / 2)
-        leave(w, h, 0);
-    else if (stage == STAGE_JOINING)
-        (void)type(w, h, pass % 2 ? STAGE_MEMBER : STAGE_JOINING, 0);
+    else if (stage != STAGE_NONE && stage != STAGE_MEMBER)
+        (void)type(w, h, stage == STAGE_JOINING && pass % 2 ? STAGE_MEMBER : stage, 0);
     else if (stage == STAGE_NONE && record->key && !record->removing)
         remove_machine(w, h, 0);
     else
