@@ -68,6 +68,10 @@ class Clients:
                  f"{self.vault} kv get -field=value secret/shared/{host.name} | grep -x {number}",
                  f"timeout 5 sh -c 'until busybox nslookup -type=a {host.name}.life.skydns.local 127.0.0.1 | grep -wF {address}; "
                  "do sleep 0.1; done'"]
+        if requests > 1:
+            steps += [f"printf '\\n%s\\n\\n\\n' \"$(seq -f 'put /life/{host.name}/%g {number:0200}' {requests})\" | {ETCDCTL} txn | grep -x SUCCESS",
+                      f"{CURL} --cacert /etc/stead/pki/ca.pem -H 'X-Vault-Token: {self.root_token}' "
+                      f"'https://127.0.0.1:2392/v1/secret/data/shared/{host.name}#[1-{requests}]' | grep -c {number}"]
         if host.role == "server":
             steps.append(f"{CURL} 'http://127.0.0.1:8181/?[1-{requests}]' | grep -c served")
         if host.role == "server" and self.tls:

@@ -20,7 +20,9 @@ join-worker m4 0
 heal m0 0"""
 INIT_OPTIONS = "--cert-ttl 15m"  # Each certificate is renewed twelve times an hour.
 PERIODS = 8  # With the start, the tables have nine columns of figures.
-ROUND_S, REQUESTS = 1, 20  # This is the pace of each machine's client, and what it sends to each listener in a round.
+# This is the pace of each machine's client, and what it sends to each service in a round. Starting the clients of a round costs more
+# CPU time than serving their requests, so rounds are few and large.
+ROUND_S, REQUESTS = 15, 60
 DIRECTORIES = "/var/lib/stead-* /var/log/stead-* /var/log/journal /run/stead-fleet"
 MEMORY, DESCRIPTORS, DISK, RESTARTS = "own memory in MiB", "descriptors", "disk in MiB", "restarts"
 
@@ -60,7 +62,7 @@ def work_until(player: Player, host: Host, end: float) -> collections.Counter[st
         rounds["failed" if done.returncode else "good"] += 1
         if done.returncode:
             print(f"{time.strftime('%T')} {host.name}: {done.stderr}", flush=True)
-        time.sleep(max(0, began + ROUND_S - time.monotonic()))
+        time.sleep(max(0, min(began + ROUND_S, end) - time.monotonic()))
     player.clients.write(host)
     return rounds
 
