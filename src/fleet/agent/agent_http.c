@@ -2,9 +2,12 @@
 #include "fleet/agent/agent_internal.h"
 
 #include <malloc.h>
+#include <stdatomic.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "fleet/client/api.h"
+#include "fleet/client/etcd.h"
 #include "fleet/pki/cert.h"
 #include "fleet/remote/requests.h"
 
@@ -14,6 +17,12 @@
 #define PEOPLE_JOBS_PER_ADDRESS_MAX 32
 /* A server passes its roster on for this long after it has last read it from etcd. */
 #define CONFIRMED_FOR_MS 10000
+/* After this wait, a request for a join or a certificate is refused as busy. Its client thus learns
+ * before its own timeout that the server is alive. */
+#define WAIT_MAX_NS (API_TIMEOUT_MS / 2 * NS_PER_MS)
+/* Handshakes with etcd and vault cost more than those requests' work, so in a rush each takes over
+ * the connections of the one before. They are used no longer than a single task may use them. */
+#define REUSE_NS (2 * NS_PER_S)
 
 static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,
                                           [QUEUE_MEMBERS] = 3,
@@ -30,6 +39,11 @@ static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,
                                           [QUEUE_PEOPLE_CHANGES] = 4,
                                           [QUEUE_PEOPLE_BACKUPS] = 4};
 
+struct connections {
+    struct fleet holder;
+    uint64_t opened_ns;
+};
+
 struct job {
     struct pool_job work;
     struct list node;
@@ -38,6 +52,8 @@ struct job {
     _Atomic bool abandoned;         /* The same, for the queue's thread. */
     const struct route *route;
     const char *address;
+    uint64_t queued_ns;
+    struct connections *_Atomic *spare; /* NULL unless a whole fleet may rush to its queue. */
     struct fleet fleet;
     struct request request;
     struct json *response;
@@ -61,6 +77,42 @@ static void finish(struct job *job)
     free(job);
 }
 
+static void connections_free(struct connections *c)
+{
+    if (c)
+        fleet_deinit(&c->holder);
+    free(c);
+}
+
+static void take_connections(struct fleet *f, struct fleet *from)
+{
+    etcd_take_connection(f, from);
+    https_take_connection(f, from);
+}
+
+static int serve(struct job *job)
+{
+    return route_serve(&job->fleet, job->route, &job->request, &job->response, &job->error);
+}
+
+static int serve_in_rush(struct job *job)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    struct connections *c = atomic_exchange(job->spare, NULL);
+
+    if (!c || now_ns > c->opened_ns + REUSE_NS) {
+        connections_free(c);
+        c = xmalloc(sizeof *c);
+        fleet_init(&c->holder);
+        c->opened_ns = now_ns;
+    }
+    take_connections(&job->fleet, &c->holder);
+    const int r = serve(job);
+    take_connections(&c->holder, &job->fleet);
+    connections_free(r == 0 ? atomic_exchange(job->spare, c) : c);
+    return r;
+}
+
 static enum pool_next run(struct pool_job *work)
 {
     struct job *job = container_of(work, struct job, work);
@@ -70,11 +122,15 @@ static enum pool_next run(struct pool_job *work)
         job->result = ERR_CANCELED;
         return POOL_DONE;
     }
+    if (job->spare && clock_mono_ns(&clock_system) > job->queued_ns + WAIT_MAX_NS) {
+        job->result = err_say(&job->error, ERR_TOO_MANY_REQUESTS, "too many requests are waiting");
+        return POOL_DONE;
+    }
     job->result = fleet_load(f, &job->error);
     if (job->result == 0 && f->stage == STAGE_NONE)
         job->result = err_say(&job->error, ERR_UNAVAILABLE, "it has left the fleet");
-    job->result =
-        job->result ?: route_serve(f, job->route, &job->request, &job->response, &job->error);
+    if (job->result == 0)
+        job->result = job->spare && f->stage == STAGE_MEMBER ? serve_in_rush(job) : serve(job);
     /* Strangers must not fill the log. Admissions and removals are logged where they are made. */
     if (job->result == 0 && job->route->queue != QUEUE_REPORTS && job->route->queue != QUEUE_PODS &&
         job->route->queue != QUEUE_LOGS && job->request.caller)
@@ -117,6 +173,8 @@ static int enqueue(struct agent *agent, struct job *job)
         pool_length(*queue) >= JOBS_PER_QUEUE_MAX)
         return err_say(&job->error, ERR_TOO_MANY_REQUESTS, "too many requests are waiting");
     job->work = (struct pool_job){run, done};
+    job->queued_ns = clock_mono_ns(&clock_system);
+    job->spare = which == QUEUE_STRANGERS || which == QUEUE_MEMBERS ? &agent->spare[which] : NULL;
     job->exchange->user = job;
     job->exchange->on_abort = on_abort;
     list_add_tail(&agent->jobs, &job->node);
@@ -131,6 +189,8 @@ void agent_release_memory(struct agent *agent)
     for (size_t i = QUEUE_LOGS; idle && i < QUEUES; i++)
         if (agent->queues[i])
             pool_drain(take_ptr(&agent->queues[i]), NULL, NULL);
+    for (size_t i = 0; i < QUEUES; i++)
+        connections_free(atomic_exchange(&agent->spare[i], NULL));
     (void)malloc_trim(0);
 }
 

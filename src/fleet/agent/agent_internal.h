@@ -1,6 +1,6 @@
 /*
  * agent_internal: what agent.c (life cycle, periodic work, proxies) and agent_http.c (requests)
- * share. All of it belongs to the event loop's thread.
+ * share. All that is not atomic belongs to the event loop's thread.
  */
 #ifndef FLEET_AGENT_INTERNAL_H
 #define FLEET_AGENT_INTERNAL_H
@@ -14,7 +14,7 @@
 #include "io/server.h"
 #include "io/tcp_proxy.h"
 
-/* At some 20 ms each, the last of a queue is served before its client gives up. */
+/* At some 20 ms each, the last of a queue is served before it has waited too long. */
 #define JOBS_PER_QUEUE_MAX 512
 
 struct proxy {
@@ -52,8 +52,9 @@ struct agent {
 
     struct tls_context *tls;
     struct io_server *server;
-    struct pool *queues[QUEUES]; /* Each is made at its first use. */
-    struct list jobs;            /* The requests that are queued or being served. */
+    struct pool *queues[QUEUES];               /* Each is made at its first use. */
+    struct list jobs;                          /* The requests that are queued or being served. */
+    struct connections *_Atomic spare[QUEUES]; /* What each queue's last request has left open. */
 
     struct pool *scrapes[SCRAPE_PAGES]; /* Each is made at its first use too. */
     struct agent_counts counts;

@@ -122,6 +122,14 @@ int etcd_connect(struct fleet *f, struct kv **ret, struct err *e)
     return r;
 }
 
+void etcd_take_connection(struct fleet *f, struct fleet *from)
+{
+    assert(!f->etcd && !from->etcd_user);
+    f->etcd = take_ptr(&from->etcd);
+    if (f->etcd)
+        client_set_check(kv_client(f->etcd), check_connection, f);
+}
+
 void etcd_disconnect(struct fleet *f)
 {
     kv_free(take_ptr(&f->etcd));

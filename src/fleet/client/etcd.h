@@ -22,6 +22,8 @@ static inline void cleanup_response_p(void *p)
 
 /* Gives the task's connection, which belongs to f. */
 int etcd_connect(struct fleet *f, struct kv **ret, struct err *e);
+/* Moves another task's connection, if it has one, to f, which has none. */
+void etcd_take_connection(struct fleet *f, struct fleet *from);
 /* Closes it, so that the next call connects anew. */
 void etcd_disconnect(struct fleet *f);
 /* Calls a method such as "Cluster/MemberList". ret_response points at a pointer to the response's

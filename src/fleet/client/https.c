@@ -42,6 +42,13 @@ static int start(struct fleet *f, const struct https_request *rq, struct tls_con
     return r;
 }
 
+void https_take_connection(struct fleet *f, struct fleet *from)
+{
+    assert(!f->tls && !f->own_vault);
+    f->tls = take_ptr(&from->tls);
+    f->own_vault = take_ptr(&from->own_vault);
+}
+
 int https_send(struct fleet *f, const struct https_request *rq, struct json **ret, struct err *e)
 {
     const uint64_t deadline_ns = clock_mono_ns(&clock_system) + rq->timeout_ms * NS_PER_MS;

@@ -25,5 +25,7 @@ struct https_request {
  * none. Without a response it returns ERR_UNAVAILABLE, ERR_DEADLINE or ERR_LIMIT, or ERR_CONFIG for
  * a certificate file that cannot be used. */
 int https_send(struct fleet *f, const struct https_request *rq, struct json **ret, struct err *e);
+/* Moves another task's connection to its own vault, if it has one, to f, which has sent nothing. */
+void https_take_connection(struct fleet *f, struct fleet *from);
 
 #endif

@@ -1,8 +1,11 @@
 #include "fleet/machine/join.h"
 
+#include <poll.h>
 #include <sys/mman.h>
 
+#include "base/clock.h"
 #include "base/file.h"
+#include "base/rng.h"
 #include "fleet/client/api.h"
 #include "fleet/machine/service.h"
 #include "fleet/pki/ca.h"
@@ -10,7 +13,10 @@
 #include "fleet/trust/prover.h"
 
 #define HELLO_TIMEOUT_MS 10000
-#define CHECK_WAIT_S     30 /* The server may be busy with many other machines. */
+#define CHECK_WAIT_S     30 /* It allows for an election, and for another vault to take over. */
+#define BUSY_WAIT_NS     (600 * NS_PER_S) /* A slow server admits MACHINES_MAX machines in this time. \
+                                           */
+#define BUSY_PAUSE_MS 5000                /* Each attempt costs the server a handshake. */
 
 void joining_deinit(struct joining *j)
 {
@@ -52,7 +58,7 @@ int join_fetch_ca(struct fleet *f, struct joining *j, struct err *e)
                    j->server);
 }
 
-static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, struct err *e)
+static int ask_once(struct fleet *f, const struct joining *j, bool dry_run, struct err *e)
 {
     const char *key_file = f->stage == STAGE_NONE ? NULL : MACHINE_FILE;
     struct json *body = text_object(&f->a, "name", f->self.name, "address", f->self.address, "role",
@@ -96,6 +102,22 @@ static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, s
     const char *cluster = text_printable(&f->a, text_member(&f->a, response, "initial_cluster"));
     f->initial_cluster = *cluster ? cluster : NULL;
     return 0;
+}
+
+/* A server that says it is busy is admitting other machines, so this one waits for its turn. */
+static int ask_to_join(struct fleet *f, const struct joining *j, bool dry_run, struct err *e)
+{
+    const uint64_t deadline_ns = clock_mono_ns(&clock_system) + BUSY_WAIT_NS;
+    struct rng rng;
+
+    rng_seed_os(&rng);
+    for (;;) {
+        const int r = ask_once(f, j, dry_run, e);
+        if (r != ERR_TOO_MANY_REQUESTS || clock_mono_ns(&clock_system) >= deadline_ns)
+            return r;
+        fprintf(stderr, "    waiting: %s\n", e->msg);
+        poll(NULL, 0, BUSY_PAUSE_MS + (int)rng_below(&rng, BUSY_PAUSE_MS));
+    }
 }
 
 static int check_with_server(struct fleet *f, void *joining, struct err *e)
