@@ -36,6 +36,7 @@ def test_a_malformed_life_is_refused(old, new):
         parse(LIFE.replace(old, new))
 
 
-def test_what_cannot_be_provided_is_named():
+def test_what_cannot_be_provided_is_named(monkeypatch):
+    monkeypatch.delenv("PEER_KUBECTL", raising=False)
     life = parse(LIFE.replace("tls-host", "kubernetes"))
     assert leave_out(life)[0].startswith("kubernetes") and not life.switches

@@ -5,16 +5,27 @@ import json
 from typing import Any
 
 from harness.fleet import add_tls_host
-from harness.life.site import WEB_SERVER, Done, Host
+from harness.kubelet import container
+from harness.life.site import KUBERNETES, WEB_SERVER, Done, Host
 
 ETCDCTL = "stead etcdctl --dial-timeout 3s --command-timeout 5s"
 CURL = "curl -sSf --fail-early --max-time 5"
 NUMBERS = itertools.count(1)  # No value is written twice, not even after a restore.
+KUBECTL = f"/{KUBERNETES}/kubectl --request-timeout 10s"
+SERVICE_ADDRESS, LABELS = "10.96.0.80", {"app": "life"}
+CALL_SERVICE = f"{CURL} http://{SERVICE_ADDRESS}/ | grep served"
+# Each machine has a pod, and its own clients reach only that one.
+WEB = container("echo served >/www/index.html; exec busybox httpd -f -h /www", image="example.com/web:1.0")
+OBJECTS = [dict(apiVersion="apps/v1", kind="DaemonSet", metadata=dict(name="life"),
+                spec=dict(selector=dict(matchLabels=LABELS),
+                          template=dict(metadata=dict(labels=LABELS), spec=dict(containers=[WEB], terminationGracePeriodSeconds=1)))),
+           dict(apiVersion="v1", kind="Service", metadata=dict(name="life"),
+                spec=dict(selector=LABELS, clusterIP=SERVICE_ADDRESS, ports=[dict(port=80)], internalTrafficPolicy="Local"))]
 
 
 class Clients:
-    def __init__(self, tls: bool) -> None:
-        self.tls, self.root_token = tls, ""
+    def __init__(self, switches: set[str]) -> None:
+        self.tls, self.kubernetes, self.root_token = "tls-host" in switches, "kubernetes" in switches, ""
         self.keys: set[str] = set()
         self.secrets: set[str] = set()
 
@@ -34,6 +45,8 @@ class Clients:
             stead vctl frontend upsert -id life -b life -route 'Path("/")'""")
         if self.tls:
             add_tls_host(server)
+        if self.kubernetes:
+            server.sh(f"{KUBECTL} create --validate=false -f -", stdin="\n".join(map(json.dumps, OBJECTS)))
 
     def write(self, host: Host) -> set[str]:
         """Returns which of "etcd" and "vault" have acknowledged a new value."""
@@ -72,6 +85,10 @@ class Clients:
             steps += [f"printf '\\n%s\\n\\n\\n' \"$(seq -f 'put /life/{host.name}/%g {number:0200}' {requests})\" | {ETCDCTL} txn | grep -x SUCCESS",
                       f"{CURL} --cacert /etc/stead/pki/ca.pem -H 'X-Vault-Token: {self.root_token}' "
                       f"'https://127.0.0.1:2392/v1/secret/data/shared/{host.name}#[1-{requests}]' | grep -c {number}"]
+        if self.kubernetes:
+            steps.append(CALL_SERVICE)
+        if self.kubernetes and host.role == "server":
+            steps.append(f"{KUBECTL} annotate --overwrite namespace default {host.name}={number}")
         if host.role == "server":
             steps.append(f"{CURL} 'http://127.0.0.1:8181/?[1-{requests}]' | grep -c served")
         if host.role == "server" and self.tls:

@@ -7,15 +7,16 @@ import re
 import time
 from typing import Any, Callable, Iterator
 
-from harness.life.clients import Clients, read_roster, read_status, verify_one_cluster
+from harness.life.clients import CALL_SERVICE, Clients, read_roster, read_status, verify_one_cluster
 from harness.life.script import Event, Life
-from harness.life.site import KILLED, Done, Host, Site, unavailable
+from harness.life.site import KILLED, KUBERNETES, Done, Host, Site, unavailable
 
 WAIT_MAX_S = 12  # It includes a round of a worker's agent.
 SETTLE_S = 45  # Elections, vault's lock and the proxies' pause after a failure all end within this time.
 HEAL_S = 240  # A command may wait a minute for one step, and a refused renewal pauses for half a minute.
 KEEP_QUORUM = ("join-server", "leave", "repair", "remove", "upgrade", "clone")
 WHILE_OFF = ("boot", "remove", "restore", "upgrade", "backup", "wait", "heal", "check")
+INIT_FLAGS = {"manual-unseal": "--manual-unseal", "kubernetes": f"--kubernetes /{KUBERNETES}"}
 DONE, SKIPPED = "done", "skipped"
 
 
@@ -48,7 +49,7 @@ class Player:
 
     def __init__(self, site: Site, init_options: str) -> None:
         self.site, self.life, self.init_options = site, site.life, init_options
-        self.clients = Clients("tls-host" in self.life.switches)
+        self.clients = Clients(self.life.switches)
         self.outcomes: collections.Counter[str] = collections.Counter()
         self.unseal_keys = ""
         self.founded = False
@@ -89,9 +90,9 @@ class Player:
     def init(self, host: Host, steps: int) -> str:
         if self.founded or host.name != "m0":
             return SKIPPED
-        manual = "--manual-unseal" if "manual-unseal" in self.life.switches else ""
+        flags = " ".join(flag for switch, flag in INIT_FLAGS.items() if switch in self.life.switches)
         token = f"env VAULT_TOKEN={self.clients.root_token}" if self.clients.root_token else ""
-        done = host.command(f"{token} stead init --vault-storage={self.life.storage} {manual} {self.init_options}", steps, self.unseal_keys)
+        done = host.command(f"{token} stead init --vault-storage={self.life.storage} {flags} {self.init_options}", steps, self.unseal_keys)
         if printed := re.search(r"^Initial Root Token: (\S+)$", done.stdout, re.M):
             self.clients.root_token = printed[1]
             self.unseal_keys = "".join(re.findall(r"^Unseal Key \d+: (\S+\n)", done.stdout, re.M))
@@ -319,6 +320,8 @@ class Player:
             host = site.blank(backup.servers[0])
             self.restore_on(host, 0)
             assert backup.clients.verify(host), "the restored backup cannot be read"
+            if "kubernetes" in self.life.switches:  # Its pods have to start first.
+                host.until(CALL_SERVICE)
             done = backup.clients.work(host)
             assert done.returncode == 0, f"clients fail on the restored backup: {done.stderr}\n{host.journal()}"
         backup.rehearsed = True

@@ -8,7 +8,8 @@ import struct
 import subprocess
 from typing import Any, Iterator
 
-from harness import eventlog
+from harness import eventlog, kube_machines
+from harness.kubelet import beside
 from harness.life.script import Life
 from harness.machines import Machine, Machines
 from harness.ring import program
@@ -18,6 +19,7 @@ Done = subprocess.CompletedProcess[str]
 
 COMMAND_S = 150  # After this long, the operator interrupts a command.
 KILLED = 137
+KUBERNETES = "opt/kubernetes"
 CLONE_ADDRESS = "10.0.0.250"
 WEB_SERVER = "10.0.0.254:8080"  # It listens on the machines' bridge, so no fault reaches it.
 ETCD_DISK, ETCD_DISK_SIZE = "var/lib/stead-etcd", "3g"  # `stead doctor` warns under 2 GiB.
@@ -47,7 +49,10 @@ for path in stead-etcd/* stead-vault/*; do mkdir -p {target}/$path; rm -r {targe
 
 def unavailable() -> dict[str, str]:
     """The features and faults that have to be left out, with the reasons."""
-    reasons = {"kubernetes": "these machines are not prepared for kubelet"}
+    reasons = {}
+    apiserver = os.environ.get("PEER_KUBECTL") and os.environ.get("PEER_KUBE_APISERVER")
+    if reason := kube_machines.host_lacks(apiserver) if apiserver else "it needs PEER_KUBE_APISERVER and PEER_KUBECTL":
+        reasons["kubernetes"] = reason
     if not (shutil.which("swtpm") and shutil.which("tpm2_createek")):
         reasons["attestation"] = "it needs swtpm and tpm2-tools"
     if not os.path.exists(program("rkt-clock.so")):
@@ -174,6 +179,7 @@ class Site(contextlib.ExitStack):
         super().__init__()
         self.life, self.packages = life, packages
         self.hosts: dict[str, Host] = {}
+        self.cpu_cgroup = self.enter_context(kube_machines.own_cpu_cgroup()) if "kubernetes" in life.switches else None
         self.dir = self.enter_context(Machines()).dir
 
     def blank(self, name: str) -> Host:
@@ -201,6 +207,10 @@ class Site(contextlib.ExitStack):
             shutil.copy(program("rkt-clock.so"), host.root / "etc/clock.so")
             host.set_clock(0)
             host.sh(OWN_CLOCK)
+        if "kubernetes" in self.life.switches:
+            apiserver = os.environ["PEER_KUBE_APISERVER"]
+            kube_machines.install(host, KUBERNETES, apiserver, os.environ["PEER_KUBECTL"], *beside(apiserver).values())
+            kube_machines.prepare(host, self.cpu_cgroup)
         if "attestation" in self.life.switches:
             self.attach_tpm(host, old.tpm if old else None)
         return host
