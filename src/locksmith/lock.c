@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/percent.h"
 #include "base/rng.h"
+#include "crypto/x509/read.h"
 
 #define SWAPS_MAX   100 /* lost races before giving up: each means that another has won */
 #define PAUSE_MS    20
@@ -53,6 +54,16 @@ static int put(struct lock *l, const struct semaphore *s, int64_t revision, stru
                  : l->api->swap(l->store, l->key, buf_slice(&text), revision, e);
 }
 
+static char *read_user(struct arena *a, const char *cert_file)
+{
+    cleanup_x509 X509 *cert = NULL;
+
+    if (!cert_file || x509_read_file(cert_file, &cert) < 0)
+        return NULL;
+    const struct slice name = x509_common_name(a, cert);
+    return name.n ? xasprintf("%.*s", SLICE_ARG(name)) : NULL;
+}
+
 int lock_open(const struct conf *c, const char *group, struct lock **ret, struct err *e)
 {
     const struct store_api *api = c->api == API_V2 ? &store_v2 : &store_v3;
@@ -68,6 +79,7 @@ int lock_open(const struct conf *c, const char *group, struct lock **ret, struct
     *l = (struct lock){.api = api, .store = store, .key = lock_key(group)};
     l->ttl_s = (int64_t)((c->ttl_ns + NS_PER_S - 1) / NS_PER_S);
     arena_init(&l->arena, ARENA_BYTES);
+    l->user = read_user(&l->arena, conf.cert);
     r = get(l, &s, &revision, e);
     if (r == 0 && revision == 0)
         r = put(l, &s, 0, e); /* 1: another has just made it */
@@ -86,6 +98,7 @@ void lock_close(struct lock *l)
     l->api->close(l->store);
     arena_deinit(&l->arena);
     free(l->key);
+    free(l->user);
     free(l);
 }
 
@@ -194,6 +207,7 @@ static int take(struct lock *l, struct semaphore *s, void *ctx, struct err *e)
     if (m->boot) {
         t->host = slice_str(m->host);
         t->boot = slice_str(m->boot);
+        t->user = slice_str(l->user);
     }
     return 0;
 }

@@ -14,6 +14,7 @@ struct lock {
     void *store;
     int64_t ttl_s; /* after which a ticket ends by itself; 0: never */
     char *key;
+    char *user;         /* The common name of the client's certificate, or NULL. */
     struct arena arena; /* of the semaphore that was read last */
 };
 /* Connects, and makes the group's semaphore if there is none. 0, or what kept it from that. */

@@ -34,9 +34,12 @@ int semaphore_read(struct arena *a, struct slice text, struct semaphore *ret, st
         return err_say(e, ERR_LIMIT, "more machines hold the lock than fit in memory");
     json_each (it, ret->touched ? holders : NULL) {
         const struct json *t = json_get_slice(tickets, it->text);
-        ret->tickets[ret->n++] =
-            (struct ticket){it->text, json_get_i64(t, "since", 0), json_get_i64(t, "lease", 0),
-                            json_get_str(t, "host"), json_get_str(t, "boot")};
+        ret->tickets[ret->n++] = (struct ticket){it->text,
+                                                 json_get_i64(t, "since", 0),
+                                                 json_get_i64(t, "lease", 0),
+                                                 json_get_str(t, "host"),
+                                                 json_get_str(t, "boot"),
+                                                 json_get_str(t, "user")};
     }
     if (ret->n)
         qsort(ret->tickets, ret->n, sizeof *ret->tickets, by_holder);
@@ -63,6 +66,10 @@ static void write_tickets(const struct semaphore *s, struct json_writer *w)
             json_write_str(w, s->tickets[i].host);
             json_write_key(w, SLICE_LIT("boot"));
             json_write_str(w, s->tickets[i].boot);
+        }
+        if (s->tickets[i].user.n) {
+            json_write_key(w, SLICE_LIT("user"));
+            json_write_str(w, s->tickets[i].user);
         }
         json_write_object_end(w);
     }

@@ -7,6 +7,7 @@
  * The first three members are the original's. tickets is ours, and others pass over it: since when
  * a machine holds its own (seconds since 1970), a lease when the ticket ends with it, and the host
  * name and boot id of the machine that took it, which tell cloned machines with one id apart.
+ * A fleet releases the ticket of a removed machine by its user (src/fleet/update/locks.c).
  */
 #ifndef LOCKSMITH_TICKETS_H
 #define LOCKSMITH_TICKETS_H
@@ -23,6 +24,8 @@ struct ticket {
     int64_t lease; /* 0: it ends with unlock only */
     /* Both are empty if the ticket was taken by name, or an older program has rewritten it. */
     struct slice host, boot;
+    /* The common name of its certificate for etcd. It is empty without one, and if boot is. */
+    struct slice user;
 };
 /* Who asks for a ticket. */
 struct machine {

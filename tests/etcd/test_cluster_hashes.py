@@ -143,6 +143,7 @@ def test_a_member_whose_store_was_changed_does_not_come_back(other):
         c.wait_equal()
         subprocess.run([STORE_PUT, c[0].data_dir / "member/snap/db", "a", "another"], check=True)
         refuses(c, c[0].spawn(), OTHER_HISTORY, "a")
+        assert "type 'stead leave' and join again" in c[0].log
         serve(c, c[1:], "a", "2")
 
 

@@ -17,6 +17,7 @@ from harness.ring import program
 
 SAMPLE = gzip.decompress((pathlib.Path(__file__).parent / "backup-v1.tar.gz").read_bytes())
 RECORD = "/var/lib/stead-fleet/backup.json"
+AS_ADA = "setpriv --reuid=1234 --regid=1234 --clear-groups env -C /home/ada HOME=/home/ada"
 # etcdctl raises no alarm, so this is the gRPC request for NOSPACE on the member 7.
 RAISE_ALARM = r"""cd /etc/stead/pki
 printf '\0\0\0\0\6\10\1\20\7\30\1' | curl -sS --http2 --cacert ca.pem --cert client.pem -H 'Content-Type: application/grpc' \
@@ -135,6 +136,10 @@ def test_a_lost_fleet_is_restored_and_its_worker_comes_back():
         fleet.vault(a, "kv put secret/shared/db password=saved")
         check_retention(a)
         check_upgrade(fleet, a)
+        token = fleet.vault(a, "token create -field=token -display-name=ada -policy=stead-administrator")
+        w.sh("install -d -o 1234 /home/ada")
+        w.sh(f"{AS_ADA} {a.sh('stead login')} -", stdin=token)
+        w.sh(f"{AS_ADA} stead etcdctl get /shared/k")
         assert "NOSPACE" in a.sh(RAISE_ALARM)
         a.sh("systemctl start stead-backup; stead etcdctl alarm disarm")
         record = json.loads(a.sh(f"cat {RECORD}"))
@@ -142,6 +147,7 @@ def test_a_lost_fleet_is_restored_and_its_worker_comes_back():
         backup, ca = (a.root / record["file"][1:]).read_bytes(), a.sh("cat /etc/stead/pki/ca.pem")
         assert b"PRIVATE KEY" not in backup
         a.sh("stead etcdctl put /shared/k lost")
+        a.sh(f"VAULT_TOKEN={fleet.root_token} stead logout --person token-ada")
         seen, tokens = revision(w), fleet.vault(a, "list auth/token/accessors")
         assert "type this on a server" in refusal(w, "stead backup")
         assert "needs one that is in none" in refusal(a, f"stead restore {record['file']}")
@@ -174,9 +180,12 @@ def test_a_lost_fleet_is_restored_and_its_worker_comes_back():
         assert "audit log" not in a.sh("cat /root/progress")
 
         assert a.sh("test ! -e /var/lib/stead-fleet/ca-key.pem; cat /etc/stead/pki/ca.pem") == ca
+        fleet.vault(a, re.search(r"logged token-ada out .* 'stead vault (.*)'", a.sh("cat /root/progress"))[1])
         assert fleet.vault(a, "list auth/token/accessors") == tokens
         assert len(re.findall(r"^client\.a\.", a.sh("stead etcdctl user list"), re.M)) == 1
         assert len(re.findall(r"^stead-machine-a\b", fleet.vault(a, "policy list"), re.M)) == 1
+        assert "person:" not in a.sh("stead etcdctl user list")
+        assert "was revoked" in refusal(w, f"{AS_ADA} stead token")
         assert "token has ended" in refusal(n, fleet.join_line["worker"])
         check_a_worker_that_has_not_followed(a, w)
         assert w.until("stead etcdctl get /shared/k --print-value-only") == "saved"

@@ -1,5 +1,6 @@
 """A worker changes only its own subnet, names and backends, and a removed machine leaves none. The tests run in order."""
 import json
+import re
 import types
 
 import pytest
@@ -11,13 +12,15 @@ pytestmark = pytest.mark.slow
 
 SUBNETS, NAMES, BACKENDS, RECORDS = "/coreos.com/network/subnets/", "/skydns/local/app/", "vulcand/backends/web/", "/stead/owners/"
 AS_FLANNEL = "--cert /etc/stead/pki/flannel.pem --key /etc/stead/pki/flannel.pem"
+AS_LOCKSMITH = "--etcd-certfile /etc/stead/pki/locksmith.pem --etcd-keyfile /etc/stead/pki/locksmith.pem"
+LOCKS = "/coreos.com/updateengine/rebootlock/"
 
 
 @pytest.fixture(scope="module")
 def site():
     """The server a and the worker w, which both announce the service web."""
     with Machines() as machines:
-        fleet, a, w = found(machines, servers="a", options=["--services=flannel"])
+        fleet, a, w = found(machines, servers="a", options=["--services=flannel,locksmith"])
         for machine in a, w:
             announce(a, machine)
         yield types.SimpleNamespace(machines=machines, fleet=fleet, a=a, w=w)
@@ -91,8 +94,35 @@ def test_a_worker_moves_to_its_reservation(site):
     a.until(f"stead etcdctl get {reserved} | grep PublicIP")
 
 
+def test_doctor_finds_rights_that_belong_to_no_machine(site):
+    users, logins = ["client.gone.0123abcd", "flannel.w.0123abcd"], ["gone", "server.w"]
+    for user in *users, "client.my.app", "mine.gone.0123abcd":
+        site.a.sh(f"stead etcdctl user add --no-password {user}")
+    for login in *logins, "my_app":
+        site.fleet.vault(site.a, f"write auth/stead/certs/{login} certificate=@/etc/stead/pki/ca.pem")
+    said = site.a.sh("stead doctor", status=None)
+    assert re.findall(r"(\S+) belongs to no machine", said) == users + logins, said
+    site.a.sh("\n".join([f"export VAULT_TOKEN={site.fleet.root_token}", *re.findall("made it, type '(.*?)'", said)]))
+    assert "ok       users and logins" in site.a.sh("stead doctor", status=None)
+
+
+def holders(server, group=""):
+    """The number of free reboot locks, and the host of each holder that has one, or else its ID."""
+    value = json.loads(server.sh(f"stead etcdctl get --print-value-only {LOCKS}{group}semaphore"))
+    return value["semaphore"], sorted(value["tickets"][holder].get("host", holder) for holder in value["holders"])
+
+
+def take_locks(a, w):
+    """Both take a reboot lock. A third is held under the worker's name, which proves nothing."""
+    a.sh(f"""stead locksmithctl set-max 3; stead locksmithctl lock; stead locksmithctl lock w
+        stead etcdctl put {LOCKS}rollout "'stead upgrade' on a"; stead etcdctl put {LOCKS}groups/damaged/semaphore x""")
+    w.sh(f"stead locksmithctl {AS_LOCKSMITH} lock; stead locksmithctl {AS_LOCKSMITH} --group db lock")
+    assert holders(a) == (0, ["a", "w", "w"])
+
+
 def test_a_removed_worker_leaves_only_what_others_need(site):
     a, w = site.a, site.w
+    take_locks(a, w)
     a.sh("stead backup --dir /root/backup")
     site.backed_up = keys_of(a, w)
     puts = "".join(f"put {NAMES}n{i} {{}}\n" for i in range(70))
@@ -102,6 +132,9 @@ def test_a_removed_worker_leaves_only_what_others_need(site):
     a.sh("stead remove --force w")
     assert keys(a, SUBNETS, NAMES, BACKENDS) == staying | {NAMES + "db", BACKENDS + "backend"}
     assert keys(a, RECORDS + SUBNETS, RECORDS + NAMES, RECORDS + BACKENDS) == {RECORDS + key for key in staying}
+    assert (holders(a), holders(a, "groups/db/")) == ((1, ["a", "w"]), (1, []))
+    assert keys(a, LOCKS + "rollout")
+    a.sh("stead locksmithctl unlock w")
 
 
 def test_a_restore_deletes_the_keys_of_the_old_server(site):
@@ -111,3 +144,4 @@ def test_a_restore_deletes_the_keys_of_the_old_server(site):
     b.sh("stead restore /root/backup.tar", stdin="\n".join(site.fleet.keys) + "\n")
     assert keys(b, SUBNETS, NAMES, BACKENDS) == site.backed_up | {NAMES + "db", subnet(b)}
     assert "stead-owned.client" in b.sh("stead etcdctl role list")
+    assert holders(b) == (1, ["w", "w"]) and not keys(b, LOCKS + "rollout")

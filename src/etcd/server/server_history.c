@@ -111,7 +111,8 @@ static void stop_if_outvoted(struct server *s)
               LOG_STR("advice",
                       "keep this data directory until you know which data are the right ones. If "
                       "the others' are: 'etcdctl member remove' this member, move the directory "
-                      "aside, and 'etcdctl member add' it again. If these are: stop the others, "
+                      "aside, and 'etcdctl member add' it again" REPLACE_IN_FLEET
+                      ". If these are: stop the others, "
                       "start this one once with --force-new-cluster, and add them again"));
     server_die("found data inconsistency with peers", "a majority of the members has other data");
 }

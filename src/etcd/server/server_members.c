@@ -24,12 +24,10 @@ void server_left(struct server *s)
     if (s->departure.done || !s->started) /* server_start looks again */
         return;
     s->departure.done = true;
-    log_warn(
-        "etcdserver", "this member was removed from its cluster and stops",
-        LOG_HEX("local-member-id", s->member_id),
-        LOG_STR(
-            "advice",
-            "to bring it back, move its data directory aside and 'etcdctl member add' it again"));
+    log_warn("etcdserver", "this member was removed from its cluster and stops",
+             LOG_HEX("local-member-id", s->member_id),
+             LOG_STR("advice", "to bring it back, move its data directory aside and 'etcdctl "
+                               "member add' it again" REPLACE_IN_FLEET));
     if (s->departure.on_left)
         s->departure.on_left(s->departure.ctx);
 }

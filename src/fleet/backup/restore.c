@@ -8,6 +8,7 @@
 #include "crypto/pkey.h"
 #include "crypto/x509/csr.h"
 #include "crypto/x509/issue.h"
+#include "fleet/backup/old_logins.h"
 #include "fleet/backup/root_token.h"
 #include "fleet/backup/snapshot.h"
 #include "fleet/client/etcd.h"
@@ -243,7 +244,7 @@ int restore_vault_login(struct fleet *f, const void *ctx, struct err *e)
                        e->msg);
     r = r ?: access_set_up_vault(f, e) ?: revoke_namesake(f, e);
     r = r ?: access_grant_vault(f, &f->self, cert, e) ?: vault_put_shares(f, from->shares, e);
-    return r ?: root_token_revoke(f, e);
+    return r ?: old_logins_end(f, e) ?: root_token_revoke(f, e);
 }
 
 /* The settings come from etcd, because the manifest's copy may be older if there was no quorum. */

@@ -34,7 +34,7 @@ plan_step restore_etcd_users;
 /* Unseals vault, and asks for the keys the first time. */
 plan_step restore_unseal;
 /* Lets this machine log in to vault, by a root token that is made and revoked for that. An old
- * machine of the same name loses its rights. */
+ * machine of the same name loses its rights, and people's logins end before their CA is trusted. */
 plan_step restore_vault_login;
 /* Gets certificates from the fleet's own CA, and ends the trust in the temporary one. */
 plan_step restore_certificates;

@@ -13,7 +13,8 @@ static const char server_policy[] =
     "path \"" VAULT_PKI
     "/*\" { capabilities = [\"create\", \"read\", \"update\", \"delete\", \"list\"] }\n"
     "path \"" VAULT_STORE "/*\" { capabilities = [\"create\", \"read\", \"update\"] }\n"
-    "path \"" VAULT_AUTH "/certs/*\" { capabilities = [\"create\", \"update\", \"delete\"] }\n"
+    "path \"" VAULT_AUTH
+    "/certs/*\" { capabilities = [\"create\", \"update\", \"delete\", \"list\"] }\n"
     "path \"sys/policies/acl/stead-machine-*\" { capabilities = [\"create\", \"update\", "
     "\"delete\"] }\n"
     "path \"sys/step-down\" { capabilities = [\"update\", \"sudo\"] }\n"

@@ -10,6 +10,8 @@
 /* A working day. It bounds how long a login outlasts a token that was revoked only in vault. */
 #define LOGIN_TTL_MAX_S (INT64_C(8) * 3600)
 
+#define LOGINS_PREFIX "/stead/logins/" /* In etcd, a login's user follows it. */
+
 /* Each role includes those before it. */
 enum person_role {
     PERSON_NONE,

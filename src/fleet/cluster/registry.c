@@ -3,6 +3,7 @@
 #include "crypto/x509/read.h"
 #include "fleet/client/etcd.h"
 #include "fleet/rights/owned_keys.h"
+#include "fleet/update/locks.h"
 
 #define SETTINGS_KEY   REGISTRY_PREFIX "settings"
 #define MACHINE_PREFIX REGISTRY_PREFIX "machines/"
@@ -309,7 +310,7 @@ int registry_release_keys(struct fleet *f, const struct machine *m, struct err *
     r = r ?: registry_get_machine(f, m->name, &now, e);
     if (r != 0 || strcmp(now.key, m->key) != 0)
         return r == ERR_NOT_FOUND ? 0 : r;
-    r = owned_keys_delete(f, &keys, &leaving, e);
+    r = owned_keys_delete(f, &keys, &leaving, e) ?: locks_release_machine(f, m, e);
     return r < 0 ? err_wrap(e, r, "release the keys of %s", m->name) : 0;
 }
 

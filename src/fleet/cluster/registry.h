@@ -38,9 +38,9 @@ int registry_add_machine(struct fleet *f, struct machine *m, struct err *e);
 /* Writes m with a TPM that is new to it. ERR_IN_USE means that another machine has that TPM. */
 int registry_bind_tpm(struct fleet *f, struct machine *m, struct err *e);
 int registry_delete_machine(struct fleet *f, const struct machine *m, struct err *e);
-/* Deletes m's subnet, names and backend servers (rights/ownership.h), but no reservation. Call it
- * after m has lost its users, and before its record is deleted: without the record it does nothing.
- */
+/* Deletes m's subnet, names and backend servers (rights/ownership.h), but no reservation, and
+ * releases its locks (update/locks.h). Call it after m has lost its users, and before its record is
+ * deleted: without the record it does nothing. */
 int registry_release_keys(struct fleet *f, const struct machine *m, struct err *e);
 
 /* Writes the text of a policy together with the settings that name it. */

@@ -299,6 +299,7 @@ static void run_checks(struct doctor *d)
         {"probes", check_probes},
         {"applications", check_apps},
         {"health", check_health},
+        {"users and logins", doctor_access},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(checks); i++) {

@@ -1,6 +1,7 @@
 #include "fleet/machine/converge.h"
 
 #include "fleet/backup/backup_timer.h"
+#include "fleet/backup/old_logins.h"
 #include "fleet/client/host.h"
 #include "fleet/client/unit.h"
 #include "fleet/cluster/membership.h"
@@ -35,8 +36,9 @@ static int remove_ca_key(struct fleet *f, const void *ctx, struct err *e)
 
 static int delete_old_nodes(struct fleet *f, const void *restoring, struct err *e)
 {
-    return kubernetes_remove_old_nodes(f, &((const struct restoring *)restoring)->manifest.roster,
-                                       e);
+    return old_logins_unbind(f, e)
+               ?: kubernetes_remove_old_nodes(
+                      f, &((const struct restoring *)restoring)->manifest.roster, e);
 }
 
 /* A member's files are the operator's to edit. If one cannot be read, its step says so. */
@@ -125,13 +127,13 @@ static struct entry entry_of(struct fleet *f, const struct goal *goal, enum step
         [STEP_TRUST_TEMPORARY_CA] = {restore_temporary_certificates, "issue temporary certificates to " PKI_DIR},
         [STEP_RESTORE_ETCD_USERS] = {restore_etcd_users, "give this machine its users in etcd"},
         [STEP_UNSEAL_BY_HAND] = {restore_unseal, "unseal vault with the keys of the backup"},
-        [STEP_RESTORE_VAULT_LOGIN] = {restore_vault_login, "let this machine log in to vault",
+        [STEP_RESTORE_VAULT_LOGIN] = {restore_vault_login, "let this machine log in to vault, and end people's logins",
             "The unseal keys make a root token for that, which is then revoked."},
         [STEP_TRUST_FLEET_CA] = {restore_certificates,
             "get certificates from the fleet's own authority, and remove the temporary one"},
         [STEP_RESTART_STORES] = {restore_restart, "restart etcd and vault with the fleet's certificates"},
         [STEP_REPLACE_SERVERS] = {restore_registry, text_fmt(a, "remove the old servers (%s) and all join tokens", old)},
-        [STEP_DELETE_OLD_NODES] = {delete_old_nodes, "delete the Nodes of the machines that were removed"},
+        [STEP_DELETE_OLD_NODES] = {delete_old_nodes, "delete the Nodes of the machines that were removed, and the bindings of old logins"},
 
         [STEP_WRITE_CLIENT_SETTINGS] = {.service = "client settings"},
         [STEP_WRITE_RKT_NETWORK] = {found_rkt_network, "write " RKT_NETWORK_FILE ", unless it exists"},

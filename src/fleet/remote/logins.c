@@ -5,7 +5,6 @@
 #include "fleet/pki/cert.h"
 #include "fleet/cluster/grants.h"
 
-#define PREFIX           "/stead/logins/"
 #define LOCK_WAIT_MS     15000 /* The holder may be waiting for etcd. */
 #define CLOCK_TIMEOUT_MS 1000  /* A server that is off must not hold up the round. */
 /* Each round and each request reads all records, at some 300 bytes each. */
@@ -41,11 +40,11 @@ int logins_refresh(struct fleet *f, struct json **ret, struct err *e)
 
     if (lock < 0)
         return lock == ERR_IN_USE ? err_say(e, ERR_DEADLINE, "etcd does not respond") : lock;
-    const int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(PREFIX), &keys, e);
+    const int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(LOGINS_PREFIX), &keys, e);
     if (r < 0)
         return err_wrap(e, r, "read the logins from etcd");
-    key_tree_for_prefix (entry, &keys, SLICE_LIT(PREFIX)) {
-        const char *user = text_copy(&f->a, key_entry_key(entry)) + strlen(PREFIX);
+    key_tree_for_prefix (entry, &keys, SLICE_LIT(LOGINS_PREFIX)) {
+        const char *user = text_copy(&f->a, key_entry_key(entry)) + strlen(LOGINS_PREFIX);
         const char *value = text_copy(&f->a, key_entry_value(entry));
         struct json *record = NULL;
         /* A damaged record counts as expired. */
@@ -66,7 +65,7 @@ int logins_refresh(struct fleet *f, struct json **ret, struct err *e)
 
 static struct slice record_key(struct fleet *f, const struct login *l)
 {
-    return slice_str(text_fmt(&f->a, PREFIX "%s", l->user));
+    return slice_str(text_fmt(&f->a, LOGINS_PREFIX "%s", l->user));
 }
 
 static int put(struct fleet *f, const struct login *l, struct err *e)

@@ -149,6 +149,8 @@ void check_leftovers(struct world *w)
                               (w->data.etcd[h->i].id ||
                                (w->life.storage == STORAGE_RAFT && w->data.vault[h->i].id)))
         sim_fail(w, "%s was removed, and is still a member of etcd or vault", h->name);
+    if (w->reboot_lock && !current[w->reboot_key])
+        sim_fail(w, "%s was removed, and still holds the reboot lock", w->reboot_lock->name);
     for (unsigned key = 1; key <= w->last_key; key++)
         if (!current[key] && (w->data.users[key] || w->data.subnets[key]))
             sim_fail(w, "a machine that was removed still has its users or its subnet");

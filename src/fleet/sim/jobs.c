@@ -144,6 +144,8 @@ static int release_keys(struct world *w, struct host *server, struct job *job)
     const int r = model_read_etcd(w, server);
 
     w->data.subnets[job->record.key] &= r < 0;
+    if (r == 0 && w->reboot_key == job->record.key)
+        w->reboot_lock = NULL;
     return r;
 }
 

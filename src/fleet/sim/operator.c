@@ -306,7 +306,6 @@ static void heal(struct world *w, struct host *unused, int64_t n)
                                     : "a command or a removal never finishes";
         if (problem)
             continue;
-        w->reboot_lock = NULL; /* The operator releases the lock of a machine that is gone. */
         check_leftovers(w);
         return;
     }

@@ -53,6 +53,7 @@ void restart_reboot(struct world *w, struct host *h)
     sim_trace(w, "%s reboots", h->name);
     w->totals->reboots++;
     w->reboot_lock = h;
+    w->reboot_key = h->files.key;
     host_power_off(w, h);
     h->boots_at = w->tick + 1 + rng_below(&w->rng, BOOT_TICKS_MAX);
     check_kept(w, h, had_etcd, had_vault);

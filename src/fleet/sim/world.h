@@ -118,6 +118,7 @@ struct world {
     struct settings settings;
     struct host *hosts;
     struct host *leader, *active, *reboot_lock; /* Each may be NULL. */
+    unsigned reboot_key;                        /* The key with which that lock was taken. */
     struct data data, backup;
     bool founded, has_backup;
     const char *key_names[KEYS_MAX];

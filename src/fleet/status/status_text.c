@@ -57,7 +57,7 @@ const char *status_advice(const char *problem)
         {"vault has no active node", "It needs etcd's quorum, or with Raft most nodes unsealed."},
         {"*cannot write its audit log",
          "Check the log's directory and its disk there, and 'journalctl -u stead-vault'."},
-        {"etcd has an alarm: *NOSPACE*", "Compact, defragment and disarm it, as in "
+        {"etcd has an alarm: *NOSPACE*", "Compact and defragment it, or raise its quota, as in "
                                          "docs/guides/troubleshooting.md, \"When etcd is full\"."},
         {"etcd has an alarm: *", "See \"When members fail\" in docs/guides/cluster.md."},
     };

@@ -3,6 +3,9 @@
 #include <fnmatch.h>
 
 #include "fleet/client/etcd.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/config/keys.h"
+#include "fleet/rights/ownership.h"
 #include "fleet/status/status.h"
 
 /* It lies beside the reboot locks, where every machine may read. */
@@ -35,8 +38,18 @@ int locks_take_rollout(struct fleet *f, const char *holder, int64_t ttl_s, struc
     if (r == ERR_NO_SPACE)
         return err_say(
             e, r,
-            "etcd is full, so the rollout lock cannot be taken. Make room, or raise the quota by "
-            "hand, as in docs/guides/troubleshooting.md, \"When etcd is full\"");
+            "etcd is full, so the rollout lock cannot be taken. Make room, as in "
+            "docs/guides/troubleshooting.md, \"When etcd is full\", or raise the quota by hand:\n"
+            "1. On one server at a time, change the line that begins with quota-backend-bytes: in "
+            "/etc/stead/etcd.yaml, even in the block of 'stead config', or add it if there is "
+            "none. "
+            "Then type 'systemctl restart stead-etcd'.\n"
+            "2. Type 'stead etcdctl alarm disarm'.\n"
+            "3. Type 'stead config set %setcd.quota-backend-bytes BYTES' with the same number",
+            json_get(config_scope(&f->roster.settings, role_names[ROLE_SERVER]),
+                     "etcd.quota-backend-bytes")
+                ? "--role server "
+                : "");
     return r == KV_CONFLICT ? err_say(e, ERR_UNAVAILABLE, "the rollout lock has changed") : r;
 }
 
@@ -106,4 +119,61 @@ int locks_check_no_reboot(struct fleet *f, struct err *e)
     for (const struct key_entry *entry = keys.first; r == 0 && entry; entry = entry->next)
         r = check_semaphore(f, entry, e);
     return r;
+}
+
+static bool matches(struct arena *a, const char *pattern, struct slice text)
+{
+    return fnmatch(pattern, text_ascii(a, text, text.n), 0) == 0;
+}
+
+/* Returns whether m had a ticket. A host name or a machine ID would prove nothing, because clones
+ * share them. The user has the machine's key in it. */
+static bool drop_tickets(struct arena *a, struct json *semaphore, const struct machine *m)
+{
+    const char *users = text_fmt(a, "*.%s", ownership_name(a, m));
+    struct json *tickets = json_get(semaphore, "tickets"), *staying = json_arr(a);
+    const int64_t before = json_get_i64(semaphore, "semaphore", 0);
+    int64_t available = before;
+
+    json_each (holder, json_get(semaphore, "holders")) {
+        const struct slice user = json_get_str(json_get_slice(tickets, holder->text), "user");
+        if (available < INT64_MAX && matches(a, users, user))
+            available += json_remove(tickets, holder->text);
+        else
+            json_add(staying, json_clone(a, holder));
+    }
+    json_set_cstr(semaphore, "holders", staying);
+    json_set_cstr(semaphore, "semaphore", json_i64(a, available));
+    return available != before;
+}
+
+/* A damaged semaphore is left as it is, so that no machine can hold up its own removal with one. */
+static int release(struct fleet *f, const struct key_entry *entry, const struct machine *m,
+                   struct err *e)
+{
+    __attribute__((cleanup(arena_deinit))) struct arena a;
+    const struct slice key = key_entry_key(entry), value = key_entry_value(entry);
+    struct json *semaphore = NULL;
+
+    arena_init(&a, ARENA_MAX);
+    if (slice_eq_str(key, ROLLOUT_KEY) &&
+        matches(&a, text_fmt(&a, ROLLOUT_HOLDER, "*", m->name), value))
+        return registry_check_not_replaced(f, m, e)
+                   ?: kv_delete(f->etcd, key, entry->mod_revision, e);
+    if (!matches(&a, "*/semaphore", key) || json_parse_object(&a, value, &semaphore, NULL) < 0 ||
+        !drop_tickets(&a, semaphore, m))
+        return 0;
+    const struct kv_write w = {key, json_text(&a, semaphore), .when = entry->mod_revision};
+    return kv_put(f->etcd, &w, NULL, e);
+}
+
+int locks_release_machine(struct fleet *f, const struct machine *m, struct err *e)
+{
+    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
+    struct kv *kv = NULL;
+    int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(LOCK_PREFIX), &keys, e);
+
+    for (const struct key_entry *entry = keys.first; r == 0 && entry; entry = entry->next)
+        r = release(f, entry, m, e);
+    return r > 0 ? err_say(e, ERR_UNAVAILABLE, "a lock has changed meanwhile") : r;
 }

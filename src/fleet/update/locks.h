@@ -7,6 +7,9 @@
 
 #include "fleet/fleet.h"
 
+/* The holder of the rollout lock, from the names of a command and of its server. */
+#define ROLLOUT_HOLDER "'stead %s' on %s"
+
 /* Takes or renews the rollout lock for ttl_s seconds. The holder is a text for people, and a lock
  * with the same text is taken over. Returns 0, or ERR_IN_USE if it has another holder. */
 int locks_take_rollout(struct fleet *f, const char *holder, int64_t ttl_s, struct err *e);
@@ -16,5 +19,9 @@ int locks_release_rollout(struct fleet *f, const char *holder, struct err *e);
 int locks_check_no_rollout(struct fleet *f, struct err *e);
 /* Returns 0, ERR_UNAVAILABLE if a machine holds the reboot lock of any group, or ERR_MALFORMED. */
 int locks_check_no_reboot(struct fleet *f, struct err *e);
+/* Releases the rollout lock of a machine that is being removed, and each reboot lock whose ticket
+ * names a user of that machine. Returns 0, ERR_UNAVAILABLE if a lock has changed meanwhile, or
+ * ERR_NOT_FOUND if another machine has taken the name. */
+int locks_release_machine(struct fleet *f, const struct machine *m, struct err *e);
 
 #endif

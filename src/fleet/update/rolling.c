@@ -96,7 +96,7 @@ int rolling_check_health(struct fleet *f, void *rolling, struct err *e)
 
 static const char *holder(struct fleet *f, const struct rolling *ro)
 {
-    return text_fmt(&f->a, "'stead %s' on %s", ro->command, f->self.name);
+    return text_fmt(&f->a, ROLLOUT_HOLDER, ro->command, f->self.name);
 }
 
 /* Each attempt connects anew, because etcd may have been restarted. */

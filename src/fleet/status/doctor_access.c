@@ -1,0 +1,96 @@
+/* The check for rights that belong to no machine. They remain if a removal overtakes an admission,
+ * and the admitting server fails before it has undone its grants. */
+#include "fleet/client/etcd.h"
+#include "fleet/client/vault.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/identity.h"
+#include "fleet/status/doctor.h"
+
+#define SERVER_LOGIN "server."
+#define KEY_CHARS    8 /* A user's name ends with so much of its machine's fingerprint. */
+
+/* Only a name of the form IDENTITY.MACHINE.KEY counts. */
+static bool is_stray_user(struct fleet *f, const char *user)
+{
+    const char *first = strchr(user, '.'), *last = strrchr(user, '.');
+
+    if (!first || !last || first == last || strspn(last + 1, "0123456789abcdef") != KEY_CHARS ||
+        last[1 + KEY_CHARS])
+        return false;
+    const struct identity *id = identity_find(text_fmt(&f->a, "%.*s", (int)(first - user), user));
+    const char *name = text_fmt(&f->a, "%.*s", (int)(last - first - 1), first + 1);
+    const struct machine *m = roster_find_name(&f->roster, name);
+    return id && id->etcd_role && machine_check_name(name, NULL) == 0 &&
+           (!m || strcmp(user, identity_common_name(&f->a, id, m)) != 0);
+}
+
+static bool is_stray_login(const struct fleet *f, const char *login)
+{
+    const bool of_server = slice_starts(slice_str(login), SLICE_LIT(SERVER_LOGIN));
+    const char *name = of_server ? login + strlen(SERVER_LOGIN) : login;
+    const struct machine *m = roster_find_name(&f->roster, name);
+
+    return machine_check_name(name, NULL) == 0 && (!m || (of_server && m->role != ROLE_SERVER));
+}
+
+static const struct json *list_logins(struct doctor *d)
+{
+    struct json *response = NULL;
+    struct err e = {0};
+    const int r = vault_call(d->f, "GET", VAULT_AUTH "/certs?list=true", NULL, &response, &e);
+
+    /* The policy of a fleet that release 0.3 has founded does not allow this. */
+    if (r < 0)
+        doctor_warning(d,
+                       r == ERR_PERMISSION_DENIED ? "Add \"list\" for " VAULT_AUTH
+                                                    "/certs/* to vault's policy stead-server."
+                                                  : "",
+                       "not checked: the machines' logins: %s", e.msg);
+    return json_get(json_get(response, "data"), "keys");
+}
+
+/* Without etcd or vault, the requests would only delay the findings that matter. */
+static bool is_healthy_server(const struct doctor *d)
+{
+    for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
+        if (r->machine->role == ROLE_SERVER && strcmp(r->machine->name, d->f->self.name) == 0)
+            return report_check(r->json, &(struct err){0}) == 0;
+    return false;
+}
+
+bool doctor_access(struct doctor *d)
+{
+    const Etcdserverpb__AuthUserListRequest q = ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    cleanup_response Etcdserverpb__AuthUserListResponse *list = NULL;
+    struct fleet *f = d->f;
+    struct err e = {0};
+
+    if (f->stage != STAGE_MEMBER || !is_healthy_server(d))
+        return false;
+    const struct json *logins = list_logins(d);
+    /* The roster is read last, because a machine gets its record before its rights. */
+    if (etcd_call(f, "Auth/UserList", &q.base, &etcdserverpb__auth_user_list_response__descriptor,
+                  (void *)&list, &e) < 0 ||
+        registry_refresh(f, NULL, &e) < 0) {
+        doctor_warning(d, "", "not checked: the machines' users and logins: %s", e.msg);
+        return true;
+    }
+    for (size_t i = 0; i < list->n_users; i++)
+        if (is_stray_user(f, list->users[i]))
+            doctor_warning(d,
+                           text_fmt(&f->a,
+                                    "Unless you made it, type 'stead etcdctl user delete %s'.",
+                                    list->users[i]),
+                           "etcd's user %s belongs to no machine", list->users[i]);
+    json_each (item, logins) {
+        const char *login = text_copy(&f->a, item->text);
+        if (is_stray_login(f, login))
+            doctor_warning(d,
+                           text_fmt(&f->a,
+                                    "Unless you made it, type 'stead vault delete " VAULT_AUTH
+                                    "/certs/%s' with an administrator's token.",
+                                    login),
+                           "vault's login %s belongs to no machine", login);
+    }
+    return true;
+}
