@@ -18,6 +18,8 @@
 
 /* A fleet's agent tells this from stale data by its first word. */
 #define REPEAT_MS 2000 /* how long the status line may lag behind the hosts */
+/* The old process passes signals on for this long, because a sender may have just read its id. */
+#define FORWARD_MS 1000
 
 enum state { LOADING, SERVING, HANDED_OVER, STOPPING };
 
@@ -27,7 +29,7 @@ struct vulcand {
     enum state state;
     int exit_code;
     struct io_daemon daemon;
-    uv_timer_t drain_timer, status_timer;
+    uv_timer_t drain_timer, status_timer, forward_timer;
     struct model_seal_key seal_key;
     struct store *store;
     struct routing *routing;
@@ -39,8 +41,9 @@ struct vulcand {
     struct handover *handover; /* while a new binary is starting */
     char *address, *api_address, *api_token;
     int api_fd;
-    int successor;       /* the id of the new binary's process, or 0 */
-    unsigned n_draining; /* of the proxy and the API */
+    int successor;                        /* the id of the new binary's process, or 0 */
+    unsigned n_draining;                  /* of the proxy, the API and forward_timer */
+    bool upgrade_pending, reopen_pending; /* These signals wait for a process that is starting. */
 };
 
 static const char *or_null(const char *s)
@@ -59,7 +62,7 @@ static void on_drained(void *ctx)
 static void drain(struct vulcand *v, bool has_successor)
 {
     handover_close(take_ptr(&v->handover));
-    v->n_draining = v->api ? 2 : 1;
+    v->n_draining += v->api ? 2 : 1;
     if (v->api)
         api_stop(take_ptr(&v->api), on_drained, v);
     if (v->api_fd >= 0)
@@ -83,6 +86,8 @@ static void stop(struct vulcand *v)
     if (v->successor && kill(v->successor, 0) == 0)
         log_warn("vulcand", "this process stops, but the new binary goes on",
                  LOG_I64("pid", v->successor));
+    if (v->upgrade_pending)
+        log_warn("vulcand", "the postponed reload is dropped, because this process stops");
     if (v->state != HANDED_OVER) {
         notify_tell(NOTIFY_STOPPING);
         drain(v, v->handover || (v->state == LOADING && getenv("VULCAND_FILES_KEY")));
@@ -90,6 +95,28 @@ static void stop(struct vulcand *v)
     v->state = STOPPING;
     if (v->conf.drain_timeout_ns)
         uv_timer_start(&v->drain_timer, on_drain_timeout, v->conf.drain_timeout_ns / NS_PER_MS, 0);
+}
+
+/* A process that was starting may have read its files before these signals came. So they go to the
+ * one that serves now, which may be this one. */
+static void send_pending(struct vulcand *v)
+{
+    const pid_t pid = v->successor ?: getpid();
+
+    if ((v->reopen_pending && kill(pid, SIGHUP) < 0) ||
+        (v->upgrade_pending && kill(pid, SIGUSR2) < 0))
+        log_error("vulcand", "a signal cannot be passed on", LOG_STR("error", err_text(-errno)));
+    v->upgrade_pending = v->reopen_pending = false;
+}
+
+static bool forward(struct vulcand *v, int number)
+{
+    return uv_is_active((uv_handle_t *)&v->forward_timer) && kill(v->successor, number) == 0;
+}
+
+static void on_forward_timeout(uv_timer_t *timer)
+{
+    on_drained(timer->data);
 }
 
 static void on_handed_over(void *ctx, int pid)
@@ -100,6 +127,7 @@ static void on_handed_over(void *ctx, int pid)
     v->successor = pid;
     if (pid == 0) {
         log_error("vulcand", "the new binary has ended without serving, so this one goes on");
+        send_pending(v);
         return;
     }
     cleanup_free char *message = xasprintf("MAINPID=%d", pid);
@@ -108,6 +136,9 @@ static void on_handed_over(void *ctx, int pid)
     notify_problem(NULL); /* The successor would never clear a problem of this process. */
     notify_tell(message);
     v->state = HANDED_OVER;
+    send_pending(v);
+    v->n_draining++;
+    uv_timer_start(&v->forward_timer, on_forward_timeout, FORWARD_MS, 0);
     drain(v, true);
 }
 
@@ -118,10 +149,16 @@ static void on_upgrade(void *ctx, int number)
     struct err e;
     int r;
 
+    if (forward(v, number))
+        return;
+    if (v->state == LOADING || v->handover) {
+        log_warn("vulcand", "the reload is postponed, because a process is still starting",
+                 LOG_I64("pid", v->successor ?: getpid()));
+        v->upgrade_pending = true;
+        return;
+    }
     if (v->state != SERVING)
-        r = err_say(&e, -EBUSY, "this process is starting or ending");
-    else if (v->handover)
-        r = err_say(&e, -EBUSY, "process %d is still starting", handover_pid(v->handover));
+        r = err_say(&e, -EBUSY, "this process is ending");
     else if (v->conf.engine == CONF_MEMNG)
         r = err_say(&e, -ENOTSUP, "with -engine memng it would have no configuration");
     else
@@ -140,7 +177,11 @@ static void on_stop(void *ctx, int number)
 
 static void on_reload(void *ctx, int number)
 {
-    report_reopen(((struct vulcand *)ctx)->report);
+    struct vulcand *v = ctx;
+
+    report_reopen(v->report);
+    v->reopen_pending = v->handover != NULL;
+    (void)forward(v, number);
 }
 
 static void on_child(void *ctx, int number)
@@ -240,6 +281,7 @@ static int begin_serving(struct vulcand *v, struct err *e)
     if (!handover_report_ready())
         notify_tell(NOTIFY_READY);
     log_info("vulcand", "serving", LOG_STR("api", v->api_address));
+    send_pending(v);
     return 0;
 }
 
@@ -368,6 +410,7 @@ static void close_modules(struct vulcand *v)
     io_daemon_release_signals(&v->daemon);
     uv_close((uv_handle_t *)&v->drain_timer, NULL);
     uv_close((uv_handle_t *)&v->status_timer, NULL);
+    uv_close((uv_handle_t *)&v->forward_timer, NULL);
     hosts_close(v->hosts);
     report_close(v->report);
     if (v->proxy) {
@@ -401,7 +444,8 @@ static int run(struct vulcand *v)
     io_daemon_on_signal(&v->daemon, SIGCHLD, on_child);
     uv_timer_init(&v->daemon.loop, &v->drain_timer);
     uv_timer_init(&v->daemon.loop, &v->status_timer);
-    v->drain_timer.data = v->status_timer.data = v;
+    uv_timer_init(&v->daemon.loop, &v->forward_timer);
+    v->drain_timer.data = v->forward_timer.data = v->status_timer.data = v;
     v->address = xasprintf("%s:%" PRIu64, c->interface, c->port);
     v->api_address = xasprintf("%s:%" PRIu64, c->api_interface, c->api_port);
     v->certs = certs_new();

@@ -113,6 +113,7 @@ def test_the_window_and_the_reboot_lock_hold_maintenance(site):
     w.sh("""printf 'LOCKSMITHD_REBOOT_COMMAND="touch /root/rebooted"\\nLOCKSMITHD_RETRY_INTERVAL=200ms\\n' >>/etc/stead/locksmithd.env
         touch /run/reboot-required; systemctl restart stead-locksmithd""")
     w.until("journalctl -u stead-locksmithd | grep 'maintenance window'")
+    assert "note     w: waits for the maintenance window to reboot" in a.until("stead status")
     assert "Available: 1" in a.sh("stead locksmithctl status")
     a.sh(f"stead config set --role worker maintenance-window {window(-1)}")
     w.sh("systemctl restart stead-fleet")

@@ -69,7 +69,8 @@ def test_a_refused_secret_a_closed_balancer_and_a_missing_pod_are_not_healthy(fl
     a.sh("nft 'table inet t { chain i { type filter hook input priority 0; tcp dport 8181 reject with tcp reset; }; }'")
     w.sh("mv /etc/rkt/net.d/10-pods.conf /root")
     try:
-        assert "reading a secret fails" in w.sh("stead doctor", status=1)
+        said = w.sh("stead doctor", status=1)
+        assert "reading a secret fails" in said and "status 403: permission denied\n" in said
         assert not_ok(a) == {"w secret": "failed", "a balancer": "failed", **dict.fromkeys(["a packet", "w packet", "w name"], "unknown")}
     finally:
         made.vault(a, "policy write stead-machines -", stdin=policy)

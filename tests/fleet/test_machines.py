@@ -92,3 +92,21 @@ def test_vulcand_waits_for_the_routes_of_flannel_but_not_for_ever(machines):
         systemctl show --value -p ExecMainStartTimestampMonotonic stead-vulcand""").split()
     # On an overloaded host, even this flanneld may take too long.
     assert int(ready) < int(started) or one.sh(gave_up) == "1"
+
+
+@pytest.mark.slow
+def test_reloads_in_quick_succession_end_with_the_newest_vulcand(machines):
+    one = machines.boot("one")
+    one.sh("""systemctl start stead-vulcand; program=$(readlink /proc/$(systemctl show --value -p MainPID stead-vulcand)/exe)
+        for n in $(seq 20); do cp $program $program.new; mv $program.new $program; systemctl reload stead-vulcand; done""")
+    one.until("! ls -l /proc/[0-9]*/exe 2>/dev/null | grep 'vulcand (deleted)'")
+    assert one.sh("systemctl is-active stead-vulcand; systemctl show --value -p NRestarts stead-vulcand").split() == ["active", "0"]
+
+
+@pytest.mark.slow
+def test_consul_template_outlasts_a_reload_while_it_reads_its_settings(machines):
+    one = machines.boot("one")
+    one.sh("""rm /etc/stead/consul-template.hcl; mkfifo /etc/stead/consul-template.hcl
+        systemctl start stead-consul-template; systemctl reload stead-consul-template || true""")
+    one.until("systemctl show -p NRestarts stead-consul-template | grep -x NRestarts=1")
+    one.until("systemctl is-active stead-consul-template")

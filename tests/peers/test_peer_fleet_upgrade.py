@@ -23,15 +23,14 @@ join-worker m3 0
 heal m0 0
 write m3 0
 backup m0 0"""
-# This is what the packages' scripts do. vault keeps running, and the settings stay. Like them, it ignores a failed reload
-# of vulcand: the new agent reloads it too, for the seal key, and the old process may be gone when the second signal is sent.
+# This is what the packages' scripts do. vault keeps running, and the settings stay.
 UPGRADE = """cp -RP --remove-destination /opt/new/. /usr/
 cp -Rn /usr/share/stead/settings/. /etc/stead/
 rm -r /opt/new
 systemd-sysusers
 systemctl daemon-reload
 for unit in etcd flanneld skydns locksmithd fleet; do systemctl try-restart stead-$unit; done
-systemctl try-reload-or-restart stead-vulcand || true"""
+systemctl try-reload-or-restart stead-vulcand"""
 OLD_PROCESSES = "ls -l /proc/[0-9]*/exe 2>/dev/null | grep 'libexec/stead.*(deleted)' || true"
 WRITE_PAUSE_S = 0.5
 
@@ -63,6 +62,8 @@ def test_a_fleet_of_release_0_3_is_upgraded_under_writes_and_its_backup_restores
     def upgrade(host: Host):
         install(host)
         host.sh("stead ready --wait 4m")
+        # The new agent reloads vulcand too. Release 0.3 may drop one of the two reloads, but either starts the new program.
+        host.until(f"! ({OLD_PROCESSES}) | grep vulcand")
 
     ours, theirs = program("stead-demo-machines"), pathlib.Path(original("PEER_STEAD_FLEET")).with_name("stead-demo-machines")
     assert theirs.exists()

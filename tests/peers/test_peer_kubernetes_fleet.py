@@ -93,6 +93,14 @@ def test_a_deployment_answers_through_its_service_by_name(cluster):
         assert server.until(f"kubectl exec deploy/{client} -- busybox timeout 20 busybox wget -qO- http://{host}/") == "web"
 
 
+def test_a_running_pod_resolves_names_after_its_machine_has_moved(cluster):
+    server, worker, _ = cluster
+    for old, new in ("10.0.0.2", "10.0.0.22"), ("10.0.0.22", "10.0.0.2"):
+        worker.sh(f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0; stead move")
+        assert server.until("kubectl exec deploy/web -- busybox timeout 20 busybox wget -qO- http://web/") == "web"
+        server.until("stead status")
+
+
 def test_a_crashing_pod_degrades_the_fleet_and_has_a_log(cluster):
     server, _, _ = cluster
     spec = dict(containers=[container("echo boom; exit 1", image="example.com/web:1.0")], nodeName="w")

@@ -133,6 +133,53 @@ def test_a_reload_with_a_wrong_seal_key_replaces_only_a_process_without_key_pair
     assert "Sanitizer" not in right.log + wrong.log
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("moment", ["start", "handover", "failing handover", "end of a handover"])
+def test_no_reload_is_lost(fresh, tmp_path, monkeypatch, moment):
+    def next_process():
+        successors.append(os.pidfd_open(int(until(lambda: re.match(rb"MAINPID=(\d+)", systemd.recv(512)))[1])))
+
+    link, gate, successors = tmp_path / "vulcand", tmp_path / "gate", []
+    link.symlink_to(program("vulcand"))
+    os.mkfifo(gate)
+    monkeypatch.setattr("harness.vulcand.inherited_environment", lambda: {**os.environ, "NOTIFY_SOCKET": str(tmp_path / "notify")})
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd, Vulcand(etcd=fresh, binary=str(link)) as v:
+        systemd.bind(str(tmp_path / "notify"))
+        systemd.settimeout(PATIENCE_S)
+        try:
+            if moment == "start":
+                fresh.kill()
+                v.spawn()
+                until(lambda: "cannot load the configuration" in v.log)
+                v.process.send_signal(signal.SIGUSR2)
+                fresh.start()
+            elif moment == "end of a handover":
+                v.start().process.send_signal(signal.SIGUSR2)
+                next_process()
+                v.process.send_signal(signal.SIGUSR2)
+            else:
+                v.start()
+                link.unlink()
+                link.write_text(f'#!/bin/sh\nread next <{gate}; ln -sf {program("vulcand")} {link}; exec $next "$@"\n')
+                link.chmod(0o755)
+                v.process.send_signal(signal.SIGUSR2)
+                with gate.open("w") as waiting:
+                    v.process.send_signal(signal.SIGUSR2)
+                    until(lambda: "still starting" in v.log)
+                    print(link if moment == "handover" else "false", file=waiting)
+                if moment == "handover":
+                    next_process()
+            next_process()
+            assert v.process.wait(PATIENCE_S) == 0 and v.get().status == 404
+        finally:
+            for successor in successors:
+                with contextlib.suppress(ProcessLookupError):
+                    signal.pidfd_send_signal(successor, signal.SIGTERM)
+                assert select.select([successor], [], [], PATIENCE_S)[0]
+                os.close(successor)
+        assert "Sanitizer" not in v.log
+
+
 def test_under_systemd_the_new_binary_is_not_a_child_of_the_old(new_vulcand, fresh, tmp_path, monkeypatch):
     """systemd would not notice its end for as long as the old process has a connection."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd, socket.create_server(("127.0.0.1", 0)) as server:

@@ -13,8 +13,7 @@
 static int failure_of(struct fleet *f, const char *path, int status, const struct json *response,
                       struct err *e)
 {
-    const struct json *errors = json_get(response, "errors");
-    const char *message = errors && errors->first ? text_copy(&f->a, errors->first->text) : "";
+    const char *message = text_vault_error(&f->a, response);
     const int code = status == 404   ? ERR_NOT_FOUND
                      : status == 403 ? ERR_PERMISSION_DENIED
                      : status == 400 ? ERR_USAGE
@@ -23,7 +22,7 @@ static int failure_of(struct fleet *f, const char *path, int status, const struc
     if (status == 503 && strstr(message, "sealed"))
         return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' on a server");
     return err_say(e, code, "vault's %s: status %d%s%s", path, status, *message ? ": " : "",
-                   text_printable(&f->a, message));
+                   message);
 }
 
 static int request(struct fleet *f, struct https_request rq, struct json **ret, struct err *e)

@@ -14,6 +14,7 @@
 #include "fleet/machine/service.h"
 #include "fleet/network/move.h"
 #include "fleet/network/move_files.h"
+#include "fleet/network/move_pods.h"
 #include "fleet/pki/ca.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/prover.h"
@@ -173,6 +174,8 @@ static void make_plan(struct plan *p, const struct moving *m)
         plan_add(p, move_files_begin, m->address, "record the address %s%s", m->address,
                  move_rejoins_vault(f) ? ", and give vault a new directory" : "");
     plan_add(p, move_files_edit, NULL, "replace the old address in the settings files");
+    if (settings_have_service(&f->roster.settings, "skydns"))
+        plan_add(p, move_pods_edit, NULL, "replace it in the resolv.conf of running pods");
     if (m->alone) {
         plan_add(p, start_unit, service_find("etcd")->unit, "start etcd");
         plan_add(p, start_unit, VAULT_UNIT, "start vault");
@@ -263,9 +266,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     printf("%s is at %s now. Change the old address wherever else you use it, as in a pod's --dns, "
            "'stead config' and 'stead firewall'.\n",
            f->self.name, m.address);
-    if (settings_have_service(&f->roster.settings, "kubernetes"))
-        puts("Its Kubernetes pods still use the old address for DNS. Delete them, so that they are "
-             "recreated.");
+    if (settings_have_service(&f->roster.settings, "skydns") && report_count_pods(f) != 0)
+        puts("Restart the pods whose programs read resolv.conf only when they start.");
     if (f->self.role == ROLE_SERVER)
         puts("Whoever has logged in at the old address has to type 'stead login' again.");
     if (stays_sealed(f, &m))

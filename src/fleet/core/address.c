@@ -73,6 +73,27 @@ const char *address_replace(struct arena *a, const char *text, const char *from,
     return text_fmt(a, "%s%s", done, rest);
 }
 
+const char *address_replace_nameservers(struct arena *a, const char *text, const struct json *from,
+                                        const char *to)
+{
+    static const char keyword[] = "nameserver";
+    cleanup_buf struct buf done = {.max = SIZE_MAX};
+    const char *rest = text;
+
+    for (const char *at = text; *(at += strspn(at, "\n")); at += strcspn(at, "\n")) {
+        if (strncmp(at, keyword, strlen(keyword)) != 0)
+            continue;
+        at += strlen(keyword);
+        at += strspn(at, " \t");
+        const size_t n = strcspn(at, " \t\r\n#;");
+        if (!json_get(from, address_canonical(a, text_copy(a, slice_of(at, n)))))
+            continue;
+        buf_printf(&done, "%.*s%s", (int)(at - rest), rest, to);
+        rest = at + n;
+    }
+    return done.n ? text_fmt(a, "%.*s%s", SLICE_ARG(buf_slice(&done)), rest) : NULL;
+}
+
 bool address_list_next(const char **rest, struct slice *ret)
 {
     const size_t n = strcspn(*rest, ",");

@@ -20,6 +20,10 @@ bool address_is_reachable(const struct ip *ip);
 struct sockaddr_storage address_socket(const char *text, unsigned port);
 /* Replaces an address wherever it is not part of a longer address or of a name. */
 const char *address_replace(struct arena *a, const char *text, const char *from, const char *to);
+/* Returns the text of a resolv.conf with `to` for each name server that is a key of the object
+ * `from`, whose addresses are canonical. Returns NULL if there is no such server. */
+const char *address_replace_nameservers(struct arena *a, const char *text, const struct json *from,
+                                        const char *to);
 /* Takes the next item, without blanks, off a list with commas. Returns false at the list's end. */
 bool address_list_next(const char **rest, struct slice *ret);
 

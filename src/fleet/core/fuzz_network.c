@@ -18,5 +18,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (pod_network_choose(&a, text, "fd00::1", &s, &e) == 0)
         assert(pod_network_family(s.pod_network) == AF_INET6);
     assert(strcmp(address_replace(&a, text, "fd00::1", "fd00::1"), text) == 0);
+    const struct json *old = text_object(&a, "::2", "", NULL);
+    const char *moved = address_replace_nameservers(&a, text, old, "::3");
+    assert(!moved || !address_replace_nameservers(&a, moved, old, "::3"));
     return 0;
 }

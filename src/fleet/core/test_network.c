@@ -108,11 +108,26 @@ static void a_dual_stack_roster_stays_readable_for_older_releases(void **state)
     assert_int_equal(roster_check_new(&roster, &m, NULL), ERR_USAGE);
 }
 
+static void only_name_servers_at_old_addresses_are_replaced(void **state)
+{
+    static const char *const cases[][2] = {
+        {"search a\n\nnameserver 10.0.0.2\noptions b\n", "search a\n\nnameserver NEW\noptions b\n"},
+        {"nameserver\tFD00:0::2 # a\nnameserver 10.0.0.2", "nameserver\tNEW # a\nnameserver NEW"},
+        {"# nameserver 10.0.0.2\nnameserver 10.0.0.22\nnameserver", "none"},
+    };
+    const struct json *old = text_object(&a, "10.0.0.2", "", "fd00::2", "", NULL);
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_string_equal(address_replace_nameservers(&a, cases[i][0], old, "NEW") ?: "none",
+                            cases[i][1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_machine_has_a_canonical_unicast_address),
         cmocka_unit_test(only_whole_addresses_are_replaced),
+        cmocka_unit_test(only_name_servers_at_old_addresses_are_replaced),
         cmocka_unit_test(names_are_hosts_or_addresses),
         cmocka_unit_test(only_the_servers_get_the_names_and_each_once),
         cmocka_unit_test(the_first_pod_network_has_the_machines_family),

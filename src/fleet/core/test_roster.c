@@ -257,6 +257,26 @@ static void unseal_keys_are_found_in_files_as_people_keep_them(void **state)
     }
 }
 
+static void an_error_of_vault_becomes_one_line(void **state)
+{
+    static const char *const cases[][2] = {
+        {"1 error occurred:\n\t* permission denied\n\n", "permission denied"},
+        {"2 errors occurred:\n\t* denied\n\t* invalid token\n\n", "denied; invalid token"},
+        {"cannot join:\r\n  no leader", "cannot join: no leader"},
+        {"*.test is \x1b[1mrefused", "*.test is ?[1mrefused"},
+        {"", ""},
+    };
+    struct fleet *f = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct json *response = json_obj(&f->a), *errors = json_arr(&f->a);
+        json_add(errors, json_cstr(&f->a, cases[i][0]));
+        json_set_cstr(response, "errors", errors);
+        assert_string_equal(text_vault_error(&f->a, response), cases[i][1]);
+    }
+    assert_string_equal(text_vault_error(&f->a, NULL), "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -271,6 +291,7 @@ int main(void)
         cmocka_unit_test(requests_are_authorized_by_key_and_role),
         cmocka_unit_test(a_token_is_read_as_it_is_pasted_and_never_quoted),
         cmocka_unit_test(unseal_keys_are_found_in_files_as_people_keep_them),
+        cmocka_unit_test(an_error_of_vault_becomes_one_line),
     };
     return cmocka_run_group_tests(tests, setup, teardown);
 }

@@ -1,5 +1,6 @@
 #include "fleet/core/text.h"
 
+#include <fnmatch.h>
 #include <stdarg.h>
 
 #include "base/hex.h"
@@ -94,6 +95,26 @@ const char *text_ascii(struct arena *a, struct slice s, size_t max)
         copy[i] = (char)(s.p[i] >= ' ' && s.p[i] <= '~' ? s.p[i] : '?');
     copy[n] = 0;
     return copy;
+}
+
+/* vault lists causes as "2 errors occurred:\n\t* first\n\t* second\n\n". */
+const char *text_vault_error(struct arena *a, const struct json *response)
+{
+    const struct json *errors = json_get(response, "errors");
+    const char *text = "", *separator = "";
+    char lines[ERR_MSG_MAX] = "", *rest = lines;
+
+    if (errors && errors->first)
+        (void)snprintf(lines, sizeof lines, "%s", text_copy(a, errors->first->text));
+    for (const char *line; (line = strsep(&rest, "\r\n"));) {
+        line += strspn(line, " \t");
+        line += strncmp(line, "* ", 2) == 0 ? 2 : 0;
+        if (!*line || fnmatch("[1-9] error* occurred:", line, 0) == 0)
+            continue;
+        text = text_join(a, text, separator, line);
+        separator = strchr(":.", line[strlen(line) - 1]) ? " " : "; ";
+    }
+    return text_printable(a, text);
 }
 
 struct json *text_object(struct arena *a, ...)

@@ -28,6 +28,8 @@ const char *text_join(struct arena *a, const char *list, const char *separator, 
 const char *text_printable(struct arena *a, const char *s);
 /* Cuts a foreign text to max bytes, and replaces all but printable ASCII by question marks. */
 const char *text_ascii(struct arena *a, struct slice s, size_t max);
+/* Returns the first of the errors in a response of vault as one printable line, or "". */
+const char *text_vault_error(struct arena *a, const struct json *response);
 /* Makes an object of strings from keys and values in turn, which end with NULL and are borrowed. */
 struct json *text_object(struct arena *a, ...) __attribute__((sentinel));
 

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "fleet/core/address.h"
 #include "fleet/machine/service.h"
+#include "fleet/network/move_pods.h"
 #include "wire/config/hcl.h"
 
 #define MOVED_FROM   "moved_from"
@@ -61,6 +62,7 @@ int move_files_begin(struct fleet *f, const void *ctx, struct err *e)
     const int r = move_rejoins_vault(f) ? make_vault_dir(f, e) : 0;
 
     json_set_cstr(f->known, MOVED_FROM, json_cstr(&f->a, from));
+    move_pods_remember(f);
     f->self.address = ctx;
     return r ?: fleet_set_stage(f, f->stage, e);
 }

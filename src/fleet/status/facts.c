@@ -174,6 +174,8 @@ struct json *facts_report(struct arena *a, const struct facts *facts)
     if (facts->pods >= 0)
         json_set_cstr(report, "pods", json_i64(a, facts->pods));
     set_text(a, report, "pod_subnet", facts->pod_subnet);
+    if (facts->reboot_planned)
+        json_set_cstr(report, "reboot_planned", json_bool(a, true));
     add_units(a, facts, report);
     add_certificates(a, facts, report);
     if (facts->role == ROLE_SERVER) {

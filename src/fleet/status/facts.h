@@ -82,6 +82,7 @@ struct facts {
     size_t n_units, n_certs, n_apps;
     const char *apps_failure; /* Why some may be missing. */
     struct disk_fact disks[DISK_KINDS];
+    bool reboot_planned; /* locksmithd wants to reboot, and has not begun to. */
     /* These four count only on a server. */
     struct etcd_facts etcd;
     struct vault_facts vault;

@@ -36,7 +36,7 @@ int pods_list(struct fleet *f, struct json **ret, struct err *e)
     return r < 0 ? err_set(e, r, "read " RUNNING_PODS_DIR) : 0;
 }
 
-static const char *pod_file(struct fleet *f, const char *uuid, const char *name)
+const char *pod_file(struct fleet *f, const char *uuid, const char *name)
 {
     return text_fmt(&f->a, RUNNING_PODS_DIR "/%s/%s", uuid, name);
 }

@@ -10,6 +10,8 @@
 /* Gives the UUIDs of the pods that run, as an array in the arena. Returns 0, or a negated errno if
  * some may be missing. */
 int pods_list(struct fleet *f, struct json **ret, struct err *e);
+/* Returns the path of a file in a running pod's directory, in the arena. */
+const char *pod_file(struct fleet *f, const char *uuid, const char *name);
 /* Describes a pod by "name", "started_s" and "apps", an array of "name" and "image". ret_pid gets
  * the process that runs it. Returns 0, or a failure, also for a pod that is starting or is gone. */
 int pod_describe(struct fleet *f, const char *uuid, struct json **ret, int64_t *ret_pid);

@@ -63,8 +63,7 @@ static int call_vault(struct fleet *f, struct https_request rq, uint64_t deadlin
     }
     if (status < 300)
         return MIN(status, 0);
-    const struct json *errors = json_get(*ret, "errors");
-    const char *why = errors && errors->first ? text_copy(&f->a, errors->first->text) : "";
+    const char *why = text_vault_error(&f->a, *ret);
     const int code = status == 404 ? ERR_NOT_FOUND : status == 307 ? -EREMOTE : ERR_UNAVAILABLE;
     return err_say(e, code, "%.*s: status %d%s%s", (int)strcspn(rq.path, "?"), rq.path, status,
                    *why ? ": " : "", why);

@@ -17,6 +17,7 @@
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
 #include "fleet/monitor/audit_log.h"
+#include "fleet/network/move_pods.h"
 #include "fleet/pki/cert.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/pods.h"
@@ -25,7 +26,8 @@
 #include "wire/pb/status_overhead.h"
 
 /* It leaves a second of the time that `stead status` waits for a report. */
-#define PROBES_END_NS (5 * NS_PER_S)
+#define PROBES_END_NS        (5 * NS_PER_S)
+#define LOCKSMITH_STATE_FILE "/run/update-engine/coordinator.conf"
 
 static void observe_units(struct fleet *f, struct facts *facts)
 {
@@ -253,6 +255,7 @@ static void observe_clients(struct fleet *f, struct facts *facts)
     r = r ?: check_current(f, facts, "skydns", &e) ?: check_current(f, facts, "vulcand", &e);
     if (r < 0)
         facts->client_failure = text_fmt(&f->a, "%s", e.msg);
+    facts->warning = facts->warning ?: move_pods_warning(f);
     set_warning(f, facts, "flanneld", own_complaint(f, "flannel"));
 }
 
@@ -293,12 +296,14 @@ struct json *report_last_backup(struct fleet *f)
 static void observe_services(struct fleet *f, struct facts *facts)
 {
     struct json *lost_data = json_arr(&f->a);
-    const char *id;
+    const char *id, *state;
 
     guard_add_problems(f, lost_data);
     facts->lost_data = lost_data;
     if (fleet_read_file(f, "/etc/machine-id", &id, NULL) == 0)
         facts->machine_id = text_copy(&f->a, slice_trim(slice_str(id), " \n"));
+    if (fleet_read_file(f, LOCKSMITH_STATE_FILE, &state, NULL) == 0)
+        facts->reboot_planned = strstr(state, "\nSTATE=reboot-planned\n") != NULL;
     facts->pods = report_count_pods(f);
     observe_pod_subnet(f, facts);
     observe_units(f, facts);

@@ -5,6 +5,7 @@
 
 #include "fleet/config/files.h"
 #include "fleet/core/identity.h"
+#include "fleet/core/window.h"
 
 #define WORD_MAX 16 /* bytes of a foreign text in a column */
 /* An honest machine has fewer problems, and no machine runs as many pods. */
@@ -129,6 +130,19 @@ static void judge_work(struct judge *j, struct json *row, const struct report *r
         judge_add(j, j->notes, r->machine, status_clean(j->a, starting->first->text), "");
 }
 
+static void judge_reboot(struct judge *j, const struct report *r)
+{
+    const struct machine *m = r->machine;
+
+    if (!json_get_bool(r->json, "reboot_planned", false) || holds_lock(j, m))
+        return;
+    if (window_check_open(j->a, j->in->settings, m->role, j->now_s, &(struct err){0}) < 0)
+        judge_add(j, j->notes, m, "waits for the maintenance window to reboot", "");
+    else
+        judge_add(j, j->notes, m, "waits for its turn to reboot",
+                  "'journalctl -u stead-locksmithd' there says what it waits for.");
+}
+
 static void judge_report(struct judge *j, struct json *row, const struct report *r)
 {
     const struct json *reported = json_get(r->json, "problems"), *own = json_get(row, "problems");
@@ -181,6 +195,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     const char *drift = config_describe_drift(j->a, j->in->settings, r->machine->role, r->json);
     if (drift)
         add_problem(j, row, r->machine, drift, "Type 'stead config apply' on a server.");
+    judge_reboot(j, r);
     judge_work(j, row, r);
     judge_clock(j, row, r);
     set_text(j, row, "version", status_clean_to(j->a, json_get_str(r->json, "version"), WORD_MAX));

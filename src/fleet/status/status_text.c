@@ -42,6 +42,7 @@ const char *status_advice(const char *problem)
          "See \"A server without its data\" in docs/guides/troubleshooting.md."},
         {"* is a second cluster*",
          "See \"A server without its data\" in docs/guides/troubleshooting.md."},
+        {"a former address *", "Correct its --dns and restart it, or delete it in Kubernetes."},
         {"flanneld reports: *", "'journalctl -u stead-flanneld' there has its log."},
         {"vulcand reports: *",
          "See \"TLS on the load balancer\" in docs/guides/troubleshooting.md."},
