@@ -5,6 +5,7 @@
 #include <signal.h>
 
 #include "io/lookup.h"
+#include "io/server_aliases.h"
 #include "io/server_internal.h"
 
 #define BACKLOG     1024
@@ -349,6 +350,67 @@ void io_server_set_timeouts(struct io_server *s, size_t listener, struct http_ti
         if (l->index == listener)
             l->timeouts = t;
     }
+}
+
+static struct listener *find_listener(struct io_server *s, size_t index, const struct ip *alias)
+{
+    list_for_each (it, &s->listeners) {
+        struct listener *l = container_of(it, struct listener, node);
+        if (l->index == index && (!alias || ip_eq(&l->alias, alias)))
+            return l;
+    }
+    return NULL;
+}
+
+static int add_alias(const struct listener *of, const struct ip *address, struct err *e)
+{
+    struct listener *l = listener_new(of->server);
+    char text[IP_TEXT];
+    cleanup_close int fd = socket(address->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    /* Linux takes this option for IPv6 too. */
+    int r = fd < 0 || setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &(int){1}, sizeof(int)) < 0
+                ? -errno
+                : uv_tcp_open(&l->tcp, fd);
+
+    ip_text(address, text);
+    if (r == 0) {
+        (void)take_fd(&fd);
+        r = listen_on(&l->tcp, text, bound_port(&of->tcp), false, on_connection, e);
+    }
+    if (r < 0) {
+        listener_close(l);
+        return err_set(e, r, "listen on '%s'", text);
+    }
+    l->alias = *address;
+    l->index = of->index;
+    l->tls = of->tls;
+    l->cleartext_too = of->cleartext_too;
+    l->timeouts = of->timeouts;
+    list_add_tail(&of->server->listeners, &l->node);
+    return 0;
+}
+
+int io_server_set_aliases(struct io_server *s, size_t listener, const struct ip *addresses,
+                          size_t n, struct err *e)
+{
+    int r = 0;
+
+    list_for_each (it, &s->listeners) {
+        struct listener *l = container_of(it, struct listener, node);
+        bool keep = l->index != listener || !l->alias.family;
+        for (size_t i = 0; i < n; i++)
+            keep |= ip_eq(&l->alias, &addresses[i]);
+        if (!keep) {
+            list_del(it);
+            listener_close(l);
+        }
+    }
+    /* A server that is stopping has no listeners. */
+    const struct listener *original = find_listener(s, listener, NULL);
+    for (size_t i = 0; original && i < n; i++)
+        if (!find_listener(s, listener, &addresses[i]))
+            r = add_alias(original, &addresses[i], e) ?: r;
+    return r;
 }
 
 int io_server_listen_address(struct io_server *s, const char *address, uint16_t *ret_port,

@@ -10,6 +10,7 @@
 #include "io/server_timeouts.h"
 #include "io/tls.h"
 #include "io/unix_socket.h"
+#include "net/ip.h"
 #include "wire/grpc/grpc_conn.h"
 #include "wire/http/http1.h"
 #include "wire/http/http2_guard.h"
@@ -27,6 +28,7 @@ struct listener {
     bool cleartext_too;
     struct http_timeouts timeouts;
     struct unix_socket_file file;
+    struct ip alias; /* Its family is 0 unless io_server_set_aliases has made the listener. */
 };
 
 struct io_server {

@@ -53,15 +53,31 @@ def test_a_pod_is_reached_by_name_and_through_the_load_balancer(site):
 
 def test_clients_use_a_further_name_and_an_address_that_arrives_later(site):
     a, w = site.a, site.w
-    set_names(a, "Fleet.test,10.0.0.100")
-    a.sh("ip address add 10.0.0.100/24 dev eth0")
+    set_names(a, "Fleet.test,10.0.0.100,fd00::100")
+    a.until("openssl s_client -connect 127.0.0.1:8200 </dev/null | openssl x509 -text | grep 10.0.0.100")
+    a.sh("ip address add 10.0.0.100/24 dev eth0; ip address add fd00::100/64 dev eth0 nodad preferred_lft 0")
     w.sh("ip address add 10.0.0.2/24 dev eth0; echo fd00::1 fleet.test >>/etc/hosts")
     for host in "fleet.test", "10.0.0.100":
         for rest in "2379/health", "8200/v1/sys/health", "2390/v1/hello -d {}":
             w.until(f"{CURL} https://{host}:{rest}")
     assert "403" in refusal(w, f"{CURL} https://10.0.0.100:8200/v1/sys/metrics")
+
+
+def test_vault_sees_the_clients_own_address_at_a_further_one(site):
+    for bound, status in ("fd00::1,10.0.0.100,fd00::100,127.0.0.1", "403"), ("10.0.0.2,fd00::2", "200"):
+        site.fleet.vault(site.a, f"write auth/token/roles/bound token_bound_cidrs={bound}")
+        token = site.fleet.vault(site.a, "token create -role=bound -policy=default -field=token")
+        for host in "10.0.0.100", "[fd00::100]":
+            assert status == site.w.sh(f"{CURL} -o /dev/null -w '%{{http_code}}' -H 'X-Vault-Token: {token}' "
+                                       f"https://{host}:8200/v1/auth/token/lookup-self", status=None)
+    site.a.sh("""grep -rq '"remote_address":"10.0.0.2"' /var/log/stead-vault""")
+
+
+def test_an_address_that_is_no_longer_listed_is_closed(site):
+    a = site.a
+    a.sh("ip address del fd00::100/64 dev eth0")
     set_names(a, "fleet.test")
-    a.until("! { ss -ltn | grep 10.0.0.100:8200 || openssl x509 -text -in /etc/stead/pki/vault.pem | grep 10.0.0.100; }")
+    a.until("! { ss -ltn | grep -E '10.0.0.100:(2379|8200)' || openssl x509 -text -in /etc/stead/pki/vault.pem | grep 10.0.0.100; }")
 
 
 def test_a_copy_of_a_disk_does_not_take_over_its_running_original(site):

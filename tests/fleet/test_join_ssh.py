@@ -27,7 +27,7 @@ def world():
         for part in PARTS:
             make_package(a.root / "opt/debs", f"stead-{part}", depends="stead")
         a.sh(f"printf 'Host %s\\nHostName %s\\n' b {hosts[0].address} c {hosts[1].address} >/root/.ssh/config")
-        Fleet(a, "--services none")
+        Fleet(a, "--services flannel --pod-network 10.64.0.0/16")
         yield a, *hosts
 
 
@@ -63,9 +63,20 @@ def test_workers_join_from_files_and_a_member_is_left_alone(world):
     assert "is the worker b" in refusal(a, "stead join --ssh --role server b")
 
 
-def test_servers_join(world):
+def test_servers_join_and_a_firewall_is_opened_only_on_request(world):
     a, b, c = world
     for host in b, c:
         host.sh("stead leave")
-    a.sh("stead join --ssh --role server b c")
+    rules = b.sh("""nft 'table inet filter { chain input {
+        type filter hook input priority 0; policy drop; ct state established accept; tcp dport 22 accept; }; }'; nft list ruleset""")
+    join = "stead join --ssh --role server b c"
+    for words, message in {"": "give '--firewall CIDR", "--firewall 10.9.0.0/24": "leaves out a", "--firewall lan": "no address",
+                           "--clients 10.9.0.0/24": "needs --firewall"}.items():
+        assert message in refusal(a, f"{join} {words}")
+    a.sh(f"{join} --firewall keep --dry-run; {join} --firewall 10.0.0.0/24 --dry-run")
+    assert b.sh("nft list ruleset") == rules
+    assert a.sh(f"{join} --firewall 10.0.0.0/24 --clients 10.9.0.0/24 2>&1").count("/etc/nftables.conf") == 1
+    rules = b.sh("nft list table inet filter")
+    assert "10.64.0.0/16" in rules and "10.9.0.0/24" in rules and "8181" not in rules
+    a.until("stead status")
     assert a.sh("stead etcdctl member list").count("false") == 3

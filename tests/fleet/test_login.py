@@ -66,7 +66,7 @@ def test_the_policy_gives_the_role(site):
 
 
 def test_a_command_for_servers_does_not_advise_founding_a_fleet(site):
-    assert "a login is not enough" in refusal(site.ada, "stead config list")
+    assert "a login is not enough" in refusal(Machine(site.ada.dir, site.ada.name, site.ada.address), "HOME=/home/ada stead unseal")
 
 
 def test_no_role_has_a_higher_ones_rights(site):
@@ -77,7 +77,8 @@ def test_no_role_has_a_higher_ones_rights(site):
     for person in site.rita, site.dan:
         for words in "etcdctl get --prefix /stead/", "etcdctl get --prefix vulcand/hosts/", "vault read stead/unseal":
             assert "permission denied" in refusal(person, f"stead {words}")
-        for words in "token", "backup", "remove c", "logs ssh.service", "login --list", "logout --person userpass-ada":
+        for words in ("token", "backup", "remove c", "logs ssh.service", "login --list", "logout --person userpass-ada", "upgrade",
+                      "config get webhook"):
             assert "needs the role administrator" in refusal(person, f"stead {words}")
     assert "stead1-server-" in site.ada.sh("stead etcdctl user list; stead token --role server; stead token --revoke")
     log = audit_logs(site)
@@ -106,6 +107,34 @@ def test_a_backup_is_downloaded_in_pieces(site):
     name = site.ada.sh("stead backup")
     assert "is complete" in site.ada.sh(f"stead backup --verify {name}")
     assert site.ada.sh(f"sha256sum <{name}") == site.a.sh(f"sha256sum </var/backups/stead/{name}")
+
+
+def test_settings_are_changed_and_audited_without_their_secrets(site):
+    ada, secret = site.ada, "cat >/dev/null\n# hush-hush"
+    ada.sh("stead config set backup-command -", stdin=secret)
+    assert ada.sh("stead config get backup-command") == secret and "(secret)" in ada.sh("stead config list")
+    assert "is a secret" in refusal(ada, "stead config set backup-command hush-hush")
+    assert "no key" in refusal(ada, "stead config unset backup-command=hush-hush")
+    assert "is not set" in refusal(ada, "stead config unset backup-command; stead config get backup-command")
+    assert "no machine z" in ada.sh("stead config apply --skip b,z --timeout 9s 2>&1", status=3)
+    log = audit_logs(site)
+    assert "/userpass-ada/administrator/run/config_set_backup-command_-/allowed" in log
+    assert "hush-hush" not in log + site.a.sh("journalctl") and site.a.sh("ls /run/stead-fleet/remote") == ""
+    for action, body in ("run", {"command": "leave\n--dry-run"}), ("output", {"id": ".."}):
+        assert '"invalid"' in ada.sh(f"cd .config/stead/login; curl -s --cacert ca.pem --cert client.pem -d @- "
+                                     f"https://{site.a.address}:2390/v1/people/{action}", stdin=json.dumps(body))
+
+
+def test_a_rollout_outlasts_its_client(site):
+    site.ada.sh("stead config set etcd.log-level info >progress 2>&1 & echo $! >pid")
+    logs = site.ada.until("grep -qF '[1/3] restart etcd' progress; kill $(<pid); grep -o 'stead logs .*' progress")
+    site.ada.until(f"{logs} | grep 'exit status is 0'")
+    assert site.c.sh("stead config get etcd.log-level") == "info"
+
+
+def test_an_upgrade_is_followed_while_it_restarts_the_agent(site):
+    done = site.ada.run("stead", "upgrade", "--skip=b,c")
+    assert done.stderr.count("[1/1] restart") == 1 and "have been restarted" in done.stdout
 
 
 def numbers(log):
@@ -187,6 +216,12 @@ def test_a_server_that_is_off_is_passed_over_and_removed(site):
     logs = site.rita.run("stead", "logs", "etcd", "-n1", status=1)
     assert len(logs.stdout.splitlines()) == 2 and "logs: a: " in logs.stderr
     assert "a has been removed" in site.ada.sh("stead remove a")
+
+
+def test_what_needs_unseal_keys_is_refused(site):
+    for words in "upgrade", "config set vault.log_level debug":
+        said = refusal(site.ada, f"stead {words}")
+        assert "as root on a server" in said and "[1/" not in said
 
 
 def test_without_vault_or_a_quorum_status_works_and_changes_do_not(site):

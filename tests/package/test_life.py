@@ -95,6 +95,16 @@ def test_a_port_in_use_is_left_alone(m):
     m.sh(f"systemctl stop other && {APT} purge stead stead-vault && userdel stead-vault")
 
 
+def test_a_laptop_runs_no_server_even_after_an_upgrade(suite):
+    variable = re.search(r"sudo (\S+) apt-get install stead-fleet", (ROOT / "docs/guides/fleet-remote.md").read_text())[1]
+    with booted(suite, "laptop") as laptop:
+        for command in f"{variable} {APT} install", f"{APT} install --reinstall":
+            assert "Setting up stead-vault" in laptop.sh(f"{command} {HOME}/build-deb/*.deb")
+            assert {state(laptop, unit) for unit in SERVERS} == {("disabled", "inactive")}
+            assert laptop.sh("ss -Hltn") == ""
+        laptop.sh("stead login --help && stead etcdctl version && stead vault version")
+
+
 @step
 def test_installing(m):
     m.shell.section("Installing single parts")

@@ -9,6 +9,7 @@
 #include "fleet/config/files.h"
 #include "fleet/config/store.h"
 #include "fleet/config/trial.h"
+#include "fleet/remote/run.h"
 #include "fleet/rights/worker_rights.h"
 
 #define DEFAULT_TIMEOUT_S 120
@@ -171,6 +172,25 @@ static int run_apply(struct fleet *f, const void *options, char **args, struct e
     return r ?: roll_out(f, o, NULL, e);
 }
 
+static int change_remotely(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct options *o = options;
+    struct config_change c = {o->role ?: CONFIG_ALL, args[0]};
+    /* A mistyped key may hold a secret, and must not reach the audit log. */
+    int r = config_check(&f->a, &c, e);
+
+    if (r == 0 && args[1])
+        r = take_value(f, args[1], &c, e) ?: config_check(&f->a, &c, e);
+    return r
+               ?: run_remotely(f, args[1] ? &command_config_set : &command_config_unset, o, c.key,
+                               c.value, e);
+}
+
+static int apply_remotely(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    return run_remotely(f, &command_config_apply, options, NULL, NULL, e);
+}
+
 static int run_trial(struct fleet *f, const void *options, char **args, struct err *e)
 {
     return config_trial_run(f, e);
@@ -202,7 +222,8 @@ const struct command command_config_set = {
     "config set",
     "KEY VALUE",
     "Changes a setting of the fleet. 'stead config list --keys' shows the keys. With - as VALUE, "
-    "it is read from standard input, as a secret must be. Type this on a server.\n\n"
+    "it is read from standard input, as a secret must be. Type this on a server, or after 'stead "
+    "login'.\n\n"
     "A key of the form SERVICE.KEY restarts that service on one machine after the other, at once "
     "and whatever the maintenance window is. The first machine that does not become healthy gets "
     "its old settings back, and the value is not stored. A setting of vault needs the unseal keys "
@@ -210,6 +231,7 @@ const struct command command_config_set = {
     COMMAND_OPTIONS(table, struct options),
     .n_arguments = 2,
     .run = run_change,
+    .run_remote = change_remotely,
     .exclusive = true,
 };
 
@@ -221,16 +243,18 @@ const struct command command_config_unset = {
     COMMAND_OPTIONS(table, struct options),
     .n_arguments = 1,
     .run = run_change,
+    .run_remote = change_remotely,
     .exclusive = true,
 };
 
 const struct command command_config_apply = {
     "config apply",
     .help = "Brings the stored settings to the machines whose files differ, in the way of 'stead "
-            "config set'. Type this on a server when a skipped machine is back, or to undo a "
+            "config set'. Type this when a skipped machine is back, or to undo a "
             "change that has stopped half way.\n",
     COMMAND_OPTIONS(table + 1, struct options),
     .run = run_apply,
+    .run_remote = apply_remotely,
     .exclusive = true,
 };
 

@@ -1,8 +1,10 @@
 /* stead config get and list. */
+#include "base/login_dir.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/config/service_keys.h"
 #include "fleet/config/store.h"
+#include "fleet/remote/run.h"
 
 struct options {
     char *role;
@@ -54,6 +56,8 @@ static int run_get(struct fleet *f, const void *options, char **args, struct err
     enum role role = ROLE_WORKER;
     int r = config_check(&f->a, &(struct config_change){CONFIG_ALL, key}, e);
 
+    if (r == 0 && login_exists())
+        return run_remotely(f, &command_config_get, o, key, NULL, e);
     r = r ?: load(f, o, secret ? ROLE_SERVER : ROLE_WORKER, &role, e);
     if (r >= 0 && secret)
         r = get_secret(f, key, r == 1, &value, e);
@@ -99,6 +103,8 @@ static int run_list(struct fleet *f, const void *options, char **args, struct er
         list_keys();
         return 0;
     }
+    if (login_exists())
+        return run_remotely(f, &command_config_list, o, NULL, NULL, e);
     const int r = load(f, o, ROLE_WORKER, &(enum role){ROLE_WORKER}, e);
     if (r < 0)
         return r;
@@ -118,6 +124,7 @@ const struct command command_config_get = {
     COMMAND_OPTIONS(table + 1, struct options),
     .n_arguments = 1,
     .run = run_get,
+    .run_remote = run_get,
 };
 
 const struct command command_config_list = {

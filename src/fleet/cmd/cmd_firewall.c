@@ -22,7 +22,7 @@ struct options {
     char *role, *pod_network;
     char **from, **clients, **services, **backends, **listeners;
     int kind;
-    bool apply, remove;
+    bool apply, remove, detect;
 };
 
 /* clang-format off */
@@ -37,6 +37,7 @@ static const struct opt table[] = {
     OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR,...", .help = "the addresses of pods (default: the fleet's, or " DEFAULT_POD_NETWORK ")"),
     OPT_LIST("flannel-backend", struct options, backends, .arg = "TYPE,...", .help = "some of vxlan, wireguard, host-gw, ipip and udp (default: the fleet's, or vxlan)"),
     OPT_LIST("listeners", struct options, listeners, .arg = "PORT,...", .help = "the load balancer's public ports, or none (default: 8181 and the fleet's listeners)"),
+    OPT_BOOL("detect", struct options, detect, .hidden = true, .help = "only name the active firewalls, for 'stead join --ssh'"),
     OPT_END,
 };
 /* clang-format on */
@@ -87,15 +88,8 @@ static int choose_sources(struct fleet *f, const struct options *o, struct firew
         r = firewall_add_networks(&n->clients, *text, e);
     if (r < 0 || !o->from)
         return r;
-    for (size_t i = 0; i < f->roster.n; i++) {
-        const struct machine *m = &f->roster.machines[i];
-        bool covered = false;
-        for (char **text = o->from; *text; text++)
-            covered |= cidr_matches(slice_str(*text), m->address);
-        if (!covered)
-            return err_say(e, ERR_USAGE, "--from leaves out %s at %s", m->name, m->address);
-    }
-    return n->machines.n ? 0 : err_say(e, ERR_USAGE, "--from is empty");
+    return n->machines.n ? firewall_check_covered(&n->machines, &f->roster, "--from", e)
+                         : err_say(e, ERR_USAGE, "--from is empty");
 }
 
 static int add_backend(struct fleet *f, struct firewall_needs *n, const char *type, struct err *e)
@@ -221,11 +215,31 @@ static int choose_kinds(struct fleet *f, int kind, bool ret[static KINDS],
                                       "load your ruleset first");
     ret[FIREWALLD] = r > 0;
     ret[UFW] = has_line(f, "/etc/ufw/ufw.conf", "ENABLED=yes");
-    if (found.iptables_drops && !ret[UFW] && !ret[FIREWALLD])
+    return 0;
+}
+
+static int print_active(struct fleet *f, struct err *e)
+{
+    struct firewall_survey found = {0};
+    bool active[KINDS] = {0};
+    const char *names = "";
+    const int r = choose_kinds(f, KINDS, active, &found, e);
+
+    for (size_t i = 0; i < KINDS; i++)
+        if (active[i])
+            names = text_join(&f->a, names, " and ", kind_names[i]);
+    puts(!*names && found.iptables_drops ? "iptables" : names);
+    return r;
+}
+
+static int check_kinds(int kind, const bool chosen[static KINDS],
+                       const struct firewall_survey *found, struct err *e)
+{
+    if (kind == KINDS && found->iptables_drops && !chosen[UFW] && !chosen[FIREWALLD])
         return err_say(e, ERR_CONFIG,
                        "iptables drops packets, and stead cannot add rules to it; '--for ufw' "
                        "prints what to open");
-    if (!ret[NFTABLES] && !ret[UFW] && !ret[FIREWALLD])
+    if (!chosen[NFTABLES] && !chosen[UFW] && !chosen[FIREWALLD])
         return err_say(e, ERR_CONFIG,
                        "found neither ufw, firewalld nor a chain of nftables that drops by "
                        "default; --for names a firewall that is still off");
@@ -279,9 +293,10 @@ static int remember_sources(struct fleet *f, const struct options *o, struct err
 {
     struct json *last = json_obj(&f->a), *from = json_arr(&f->a), *clients = json_arr(&f->a);
 
-    if (!o->from)
+    /* Even without sources, the file tells `stead join --ssh` that the rules were applied. */
+    if (o->remove)
         return fleet_remove_file(SOURCES_FILE, e);
-    for (char **text = o->from; *text; text++)
+    for (char **text = o->from; text && *text; text++)
         json_add(from, json_cstr(&f->a, *text));
     for (char **text = o->clients; text && *text; text++)
         json_add(clients, json_cstr(&f->a, *text));
@@ -303,9 +318,12 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
     /* After su and under cron, root's PATH lacks the directory of nft and ufw. */
     setenv("PATH", text_fmt(&f->a, "%s:/usr/sbin", getenv("PATH") ?: "/usr/bin"), 1);
+    if (o->detect)
+        return print_active(f, e);
     /* It has its own lock, because a join may be waiting for these very rules. */
     cleanup_close int lock = fleet_lock("firewall", 0, e);
-    int r = MIN(lock, 0) ?: recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e) ?: choose_kinds(f, o->kind, chosen, &found, e);
+    int r = MIN(lock, 0) ?: recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e);
+    r = r ?: choose_kinds(f, o->kind, chosen, &found, e) ?: check_kinds(o->kind, chosen, &found, e);
     if (r < 0)
         return r;
     s.chains = found.chains;

@@ -2,8 +2,11 @@
 #include <stdatomic.h>
 #include <sys/stat.h>
 
+#include "base/login_dir.h"
 #include "base/process.h"
 #include "fleet/cmd/command.h"
+#include "fleet/firewall/rules.h"
+#include "fleet/remote/session.h"
 #include "fleet/ssh/ssh_host.h"
 
 /* A jump host's sshd begins to refuse logins when more than ten are under way. */
@@ -12,7 +15,7 @@
 #define JOIN_LINE_MAX    1024 /* The line has a host name and a token of 80 bytes. */
 
 struct options {
-    char *packages;
+    char *packages, *firewall, *clients;
     int role;
     uint64_t parallel;
     bool ssh, dry_run;
@@ -23,6 +26,8 @@ static const struct opt table[] = {
     OPT_BOOL("ssh", struct options, ssh, .hidden = true, .help = "selects this command"),
     OPT_ENUM("role", struct options, role, .choices = role_names, .def = "worker", .help = "what the machines become"),
     OPT_STR("packages", struct options, packages, .arg = "DIR", .help = "install the .deb files of this directory (default: what each host's apt has)"),
+    OPT_STR("firewall", struct options, firewall, .arg = "CIDR,...|keep", .help = "open each host's firewall to these networks of the fleet's machines, as 'stead firewall --from' does, or keep it as it is"),
+    OPT_STR("clients", struct options, clients, .arg = "CIDR,...", .help = "with --firewall, the networks of laptops and other clients"),
     OPT_U64("parallel", struct options, parallel, .min = 1, .max = PARALLEL_MAX, .help = "how many hosts to work on at once (default 10); servers join in turn"),
     OPT_DRY_RUN(struct options),
     OPT_END,
@@ -70,6 +75,36 @@ static int read_hosts(struct batch *b, char **args, struct err *e)
     return 0;
 }
 
+/* A host needs its rules before it can read the fleet's settings, so they are passed as options. */
+static int choose_firewall(struct fleet *f, const struct options *o, struct ssh_host_conf *c,
+                           struct err *e)
+{
+    const struct settings *s = &f->roster.settings;
+    struct firewall_needs n = {0};
+    const char *names = "";
+
+    c->firewall_sources = o->firewall ?: "";
+    c->firewall_fleet = "";
+    if (!o->firewall || strcmp(o->firewall, "keep") == 0)
+        return o->clients ? err_say(e, ERR_USAGE, "--clients needs --firewall with networks") : 0;
+    if (firewall_add_networks(&n.machines, o->firewall, e) < 0 ||
+        (o->clients && firewall_add_networks(&n.clients, o->clients, e) < 0))
+        return ERR_USAGE;
+    const int r = login_exists() ? session_open(f, true, e) : fleet_load_member(f, ROLE_SERVER, e);
+    if (r < 0)
+        return r;
+    json_each (service, s->services)
+        names = text_join(&f->a, names, ",", text_copy(&f->a, service->text));
+    c->firewall_sources = text_fmt(&f->a, "--from=%s%s%s", o->firewall,
+                                   o->clients ? " --clients=" : "", o->clients ?: "");
+    c->firewall_fleet =
+        text_fmt(&f->a, "--role=%s --services=%s", role_names[o->role], *names ? names : "none");
+    if (settings_have_service(s, "flannel"))
+        c->firewall_fleet =
+            text_fmt(&f->a, "%s --pod-network=%s", c->firewall_fleet, s->pod_network);
+    return firewall_check_covered(&n.machines, &f->roster, "--firewall", e);
+}
+
 /* `stead token` knows how to get one, on a server and after a login. */
 static int get_token(struct fleet *f, const char *role, struct ssh_host_conf *c, struct err *e)
 {
@@ -105,8 +140,8 @@ static void *work(void *ctx)
         struct err e = {0};
         const int r = p->step(&b->hosts[i], &b->conf, &e);
         p->failed += r < 0;
-        fprintf(stderr, "[%zu/%zu] %s: %s\n", ++p->ended, b->n, b->hosts[i].label,
-                r < 0 ? e.msg : p->success);
+        fprintf(stderr, "[%zu/%zu] %s: %s%s\n", ++p->ended, b->n, b->hosts[i].label,
+                r < 0 ? e.msg : p->success, b->hosts[i].notes);
     }
     return NULL;
 }
@@ -163,6 +198,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     int r = read_hosts(&b, args, e);
     if (r == 0 && servers && b.n > SERVERS_MAX)
         return err_say(e, ERR_USAGE, "a fleet has at most %d servers", SERVERS_MAX);
+    r = r ?: choose_firewall(f, o, &b.conf, e);
     r = r ?: get_token(f, role, &b.conf, e) ?: run_phase(&b, &check, e) ?: check_distinct(&b, e);
     if (r < 0)
         return r;
@@ -171,6 +207,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
             printf("%s would %s%s a %s.\n", h->label,
                    *h->architecture ? "get the packages and " : "", *h->name ? "become" : "stay",
                    role);
+        if (*b.conf.firewall_fleet)
+            printf("A host with a firewall would run 'stead firewall --apply %s'.\n",
+                   b.conf.firewall_sources);
         return 0;
     }
     r = run_phase(&b, &install, e) ?: run_phase(&b, &join, e);

@@ -3,6 +3,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
 #include "fleet/machine/service.h"
+#include "fleet/remote/run.h"
 #include "fleet/update/rolling.h"
 
 struct options {
@@ -108,16 +109,23 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     return r;
 }
 
+static int upgrade_remotely(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    return run_remotely(f, &command_upgrade, options, NULL, NULL, e);
+}
+
 const struct command command_upgrade = {
     "upgrade",
-    .help = "Restarts the fleet's services on one machine after the other, servers first, so that "
-            "they run the programs and settings that are installed. It stops at the first machine "
-            "that is not healthy. Pods keep running. Type this on a server.\n\n"
-            "It begins no machine outside the maintenance window, or while one holds the reboot "
-            "lock. Reboots wait until it has finished.\n\n"
-            "With fewer than three servers, or in a fleet that is unsealed by hand, it first asks "
-            "for vault's unseal keys. To check them, it makes a root token and revokes it.\n",
+    .help =
+        "Restarts the fleet's services on one machine after the other, servers first, so that "
+        "they run the programs and settings that are installed. It stops at the first machine "
+        "that is not healthy. Pods keep running. Type this on a server, or after 'stead login'.\n\n"
+        "It begins no machine outside the maintenance window, or while one holds the reboot "
+        "lock. Reboots wait until it has finished.\n\n"
+        "With fewer than three servers, or in a fleet that is unsealed by hand, it first asks "
+        "for vault's unseal keys. To check them, it makes a root token and revokes it.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,
+    .run_remote = upgrade_remotely,
     .exclusive = true,
 };

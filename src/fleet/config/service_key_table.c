@@ -2,8 +2,9 @@
 #include "fleet/config/service_keys.h"
 
 const struct config_service config_services[] = {
-    {"etcd", "etcd", MERGE_YAML},
+    /* It is first, so that missing unseal keys stop `stead config apply` before any change. */
     {"vault", "vault", MERGE_HCL},
+    {"etcd", "etcd", MERGE_YAML},
     {"flannel", "flannel", MERGE_ENV},
     {"skydns", "skydns", MERGE_ENV},
     {"vulcand", "vulcand", MERGE_ENV},

@@ -152,6 +152,21 @@ int firewall_check_families(const struct firewall_needs *n, struct err *e)
     return 0;
 }
 
+int firewall_check_covered(const struct firewall_networks *list, const struct roster *roster,
+                           const char *option, struct err *e)
+{
+    char text[CIDR_TEXT];
+
+    roster_each (m, roster) {
+        bool covered = false;
+        for (size_t i = 0; i < list->n; i++)
+            covered |= cidr_matches(slice_str(cidr_text(&list->v[i], text)), m->address);
+        if (!covered)
+            return err_say(e, ERR_USAGE, "%s leaves out %s at %s", option, m->name, m->address);
+    }
+    return 0;
+}
+
 /* Both append rules at end, and return the list's new end. */
 static struct firewall_rule **append(struct arena *a, struct firewall_rule **end,
                                      struct firewall_rule rule,

@@ -61,6 +61,10 @@ int firewall_add_backend(struct arena *a, struct firewall_needs *n, const struct
  * the packets of each family between the machines' addresses of that family. */
 int firewall_check_families(const struct firewall_needs *n, struct err *e);
 
+/* Returns 0, or ERR_USAGE if a machine is outside the networks, which that option has given. */
+int firewall_check_covered(const struct firewall_networks *list, const struct roster *roster,
+                           const char *option, struct err *e);
+
 /* Returns the first rule of a list that is never empty. */
 struct firewall_rule *firewall_rules(struct arena *a, const struct firewall_needs *n);
 

@@ -37,7 +37,6 @@ static struct listener *find_or_add(struct listeners *s, const char *address, ui
     struct listener *l = xcalloc(1, sizeof *l);
     struct tcp_address *from = &l->conf.listen, *to = l->conf.endpoints;
     (void)snprintf(from->host, sizeof from->host, "%s", address);
-    /* On loopback, vault would give its metrics to anybody. */
     (void)snprintf(to->host, sizeof to->host, "%s", s->view->self.address);
     from->port = to->port = port;
     l->conf.nendpoints = 1;
@@ -95,7 +94,6 @@ static void follow(uv_timer_t *timer)
             continue;
         open_port(s, address, PORT_AGENT);
         open_port(s, address, PORT_ETCD);
-        open_port(s, address, PORT_VAULT);
         if (settings_have_kubernetes(settings))
             open_port(s, address, PORT_KUBE_API);
     }

@@ -1,9 +1,10 @@
 /*
  * listeners: a server's ports at those addresses of the setting `names` that its interfaces have.
  *
- * etcd, vault and the API server listen only at the machine's own address, and the agent passes
- * connections on to them. So a new address restarts nothing and seals no vault, and no port opens
- * on a network that the operator has not named.
+ * etcd and the API server listen only at the machine's own address, and the agent passes
+ * connections on to them. So a new address restarts nothing, and no port opens on a network that
+ * the operator has not named. vault decides by the client's address, so it listens there itself
+ * (vault/server/aliases.h).
  */
 #ifndef FLEET_LISTENERS_H
 #define FLEET_LISTENERS_H

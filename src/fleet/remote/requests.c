@@ -7,6 +7,7 @@
 #include "fleet/remote/backup.h"
 #include "fleet/remote/logins.h"
 #include "fleet/remote/logs.h"
+#include "fleet/remote/run.h"
 #include "fleet/status/status_look.h"
 
 int requests_roster(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
@@ -124,6 +125,8 @@ static const struct person_route {
     {ROUTE("revoke-tokens", invite_serve_revoke,  CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, NULL,      true},
     {ROUTE("check-removal", remove_serve_check,   CHANGES), PERSON_ADMINISTRATOR, AUDIT_ALWAYS,   "machine", true},
     {ROUTE("remove",        remove_serve,         CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, "machine", true},
+    {ROUTE("run",           run_serve,            CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, "command", true},
+    {ROUTE("output",        run_serve_output,     CHANGES), PERSON_ADMINISTRATOR, AUDIT_POLLED,   "id"},
     {ROUTE("backup",        backup_serve,         BACKUPS), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, NULL,      true},
     {ROUTE("download",      backup_serve_piece,   BACKUPS), PERSON_ADMINISTRATOR, AUDIT_POLLED,   "file",    true},
 };

@@ -35,7 +35,7 @@ int ssh_host_init(struct ssh_host *h, const char *text, struct err *e)
     const char *at = strrchr(rest, '@'), *host = at ? at + 1 : rest;
     struct ip ip;
 
-    *h = (struct ssh_host){.label = text};
+    *h = (struct ssh_host){.label = text, .notes = ""};
     arena_init(&h->arena, ARENA_MAX);
     if (ip_parse(slice_str(host), &ip) == 0)
         rest = text_fmt(&h->arena, "%.*s[%s]", (int)(host - rest), rest, host);
@@ -68,8 +68,8 @@ static const char *last_lines(struct arena *a, const char *output)
 }
 
 /* words are the script's arguments as text for a shell, and ssh has its standard input. */
-static int run_script(struct ssh_host *h, const char *words, struct process_conf ssh,
-                      const char **ret_output, struct err *e)
+static int run_script(struct ssh_host *h, const struct ssh_host_conf *c, const char *words,
+                      struct process_conf ssh, const char **ret_output, struct err *e)
 {
     struct arena *a = &h->arena;
     const char *argv[16] = {"ssh",
@@ -92,7 +92,8 @@ static int run_script(struct ssh_host *h, const char *words, struct process_conf
         *next++ = text_fmt(a, "-p%s", h->target.port);
     *next++ = "--";
     *next++ = h->target.name;
-    *next = text_fmt(a, "exec sh -c '" AS_ROOT "' %s %s", quoted(a, fleet_ssh_host_sh), words);
+    *next = text_fmt(a, "exec sh -c '" AS_ROOT "' %s %s %s %s", quoted(a, fleet_ssh_host_sh),
+                     quoted(a, c->firewall_sources), quoted(a, c->firewall_fleet), words);
     ssh.argv = argv;
     ssh.output = PROCESS_CAPTURE_BOTH;
     ssh.parent_death_signal = SIGTERM;
@@ -153,7 +154,7 @@ int ssh_host_check(struct ssh_host *h, const struct ssh_host_conf *c, struct err
     const char *words = text_fmt(a, "check %s %d %s", quoted(a, c->server), PORT_AGENT,
                                  c->packages ? "" : APT_PACKAGES);
     const char *output = "", *files[ARRAY_LEN(packages)];
-    const int r = run_script(h, words, with_token(h, c), &output, e);
+    const int r = run_script(h, c, words, with_token(h, c), &output, e);
 
     if (r < 0)
         return r;
@@ -165,8 +166,9 @@ int ssh_host_check(struct ssh_host *h, const struct ssh_host_conf *c, struct err
     return c->packages && *h->architecture ? find_packages(h, c->packages, files, e) : 0;
 }
 
-static int install_files(struct ssh_host *h, const char *dir, struct err *e)
+static int install_files(struct ssh_host *h, const struct ssh_host_conf *c, struct err *e)
 {
+    const char *dir = c->packages;
     const char *argv[3 + ARRAY_LEN(packages) + 1] = {"tar", "-chf", "-"};
     cleanup_close int archive = memfd_create("packages", MFD_CLOEXEC);
     const struct process_conf tar = {argv, .dir = dir, .stdio = (const int[]){-1, archive, -1}};
@@ -180,16 +182,17 @@ static int install_files(struct ssh_host *h, const char *dir, struct err *e)
         return r;
     if (result.status || lseek(archive, 0, SEEK_SET) < 0)
         return err_say(e, ERR_CONFIG, "the packages in %s cannot be read", dir);
-    return run_script(h, "install", (struct process_conf){.stdio = (const int[]){archive, -1, -1}},
-                      NULL, e);
+    return run_script(h, c, "install",
+                      (struct process_conf){.stdio = (const int[]){archive, -1, -1}}, NULL, e);
 }
 
 int ssh_host_install(struct ssh_host *h, const struct ssh_host_conf *c, struct err *e)
 {
     if (!*h->architecture)
         return 0;
-    int r = c->packages ? install_files(h, c->packages, e)
-                        : run_script(h, "install " APT_PACKAGES, (struct process_conf){0}, NULL, e);
+    int r = c->packages
+                ? install_files(h, c, e)
+                : run_script(h, c, "install " APT_PACKAGES, (struct process_conf){0}, NULL, e);
     r = r ?: ssh_host_check(h, c, e);
     if (r == 0 && *h->architecture)
         return err_say(e, ERR_CONFIG, "the packages are installed, but 'stead join' does not run");
@@ -198,6 +201,12 @@ int ssh_host_install(struct ssh_host *h, const struct ssh_host_conf *c, struct e
 
 int ssh_host_join(struct ssh_host *h, const struct ssh_host_conf *c, struct err *e)
 {
-    return run_script(h, text_fmt(&h->arena, "join %s", quoted(&h->arena, c->server)),
-                      with_token(h, c), NULL, e);
+    const char *output = "";
+    const int r = run_script(h, c, text_fmt(&h->arena, "join %s", quoted(&h->arena, c->server)),
+                             with_token(h, c), &output, e);
+    const char *notes = strstr(output, "stead-notes=");
+
+    if (notes)
+        h->notes = last_lines(&h->arena, notes + strlen("stead-notes="));
+    return r;
 }

@@ -11,6 +11,9 @@
 struct ssh_host_conf {
     const char *server, *token;
     const char *packages; /* A directory of .deb files, or NULL for the host's apt. */
+    /* Options of `stead firewall`, between blanks. With the sources "keep", a firewall is ignored,
+     * and with "", one that lacks stead's rules fails the check. */
+    const char *firewall_sources, *firewall_fleet;
 };
 
 struct ssh_host {
@@ -21,6 +24,7 @@ struct ssh_host {
     const char *boot_id;
     const char *name;         /* That which it would get in the fleet, or "" if it has one. */
     const char *architecture; /* That of the packages which it needs, or "" if it has stead. */
+    const char *notes; /* Lines for the user from ssh_host_join, each after a newline, or "". */
 };
 
 /* Parses [ssh://][USER@]HOST[:PORT], and borrows the text. Returns 0 or ERR_USAGE. */

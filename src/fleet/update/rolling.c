@@ -6,6 +6,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/window.h"
+#include "fleet/remote/run.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/locks.h"
@@ -61,6 +62,10 @@ int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
 
     if (ro->dry_run || by_peers || !rolling_has_server(ro))
         return 0;
+    if (getenv(RUN_VARIABLE))
+        return err_say(e, ERR_CONFIG,
+                       "in this fleet, a restart of vault needs the unseal keys, so nothing was "
+                       "restarted: type the command as root on a server");
     int r = vault_state(f, &threshold, e);
     if (r >= 0 && r != VAULT_UNSEALED)
         return err_say(e, ERR_CONFIG, "vault is sealed: type 'stead unseal' first");

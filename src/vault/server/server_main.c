@@ -21,6 +21,7 @@
 #include "vault/core/outside.h"
 #include "vault/seal/join.h"
 #include "vault/seal/seal.h"
+#include "vault/server/aliases.h"
 #include "vault/server/conf.h"
 #include "vault/server/dev.h"
 #include "vault/server/front.h"
@@ -231,6 +232,7 @@ static void on_reload(void *ctx, int number)
             log_error("core", "certificates not reloaded, the old ones stay",
                       LOG_STR("error", e.msg));
     publish_validity(d);
+    aliases_update(d->io, &d->conf);
     log_file_reopen(d->log_file);
     if (d->conf.seal.type)
         reload_seal(d);
@@ -657,6 +659,7 @@ static int start(struct daemon *d, struct err *e)
     if (r < 0)
         return r;
     catch_signals(d);
+    aliases_update(d->io, &d->conf);
     print_settings(d);
     r = d->flags.dev ? start_dev(d, e) : 0;
     if (r == 0)
