@@ -79,6 +79,10 @@ int registry_refresh(struct fleet *f, struct members *ret_members, struct err *e
         return lock == ERR_IN_USE ? err_say(e, ERR_DEADLINE, "etcd does not respond") : lock;
     int r = etcd_connect(f, &kv, e) ?: etcd_members(f, &members, e);
     r = r ?: kv_list(kv, SLICE_LIT(REGISTRY_PREFIX), &keys, e);
+    if (r == ERR_PERMISSION_DENIED)
+        return err_say(e, r,
+                       "%s; 'stead status' on another server shows whether this one was removed",
+                       e->msg);
     r = r ?: read_roster(f, &keys, &roster, e);
     if (r < 0)
         return r;

@@ -227,6 +227,19 @@ static int add_request(struct fleet *f, const struct identity *id, struct json *
     return 0;
 }
 
+/* systemd would merge a reload into a start that is under way, although that process may have read
+ * the old file already. */
+static int reload(struct fleet *f, const char *unit, struct err *e)
+{
+    const char *state;
+    int r = unit_show(f, unit, "ActiveState", &state, e);
+
+    if (r == 0 && strcmp(state, "activating") == 0)
+        return unit_queue(f, UNIT_TRY_RESTART, unit, e);
+    r = r ?: unit_is_running(f, unit, e);
+    return r <= 0 ? r : unit_do(f, UNIT_RELOAD_OR_RESTART, unit, UNIT_WAIT_S, e);
+}
+
 static int install(struct fleet *f, const struct identity *id, const char *key_text,
                    struct slice cert_text, int64_t now_s, struct err *e)
 {
@@ -247,10 +260,7 @@ static int install(struct fleet *f, const struct identity *id, const char *key_t
     const int r = fleet_write_file(f, identity_file(&f->a, id),
                                    text_fmt(&f->a, "%s%s", cert_pem(f, cert), key_text),
                                    id->group ? 0640 : 0600, id->group, e);
-    if (r < 0 || !id->reload)
-        return r;
-    const int running = unit_is_running(f, id->reload, e);
-    return running <= 0 ? running : unit_do(f, UNIT_RELOAD_OR_RESTART, id->reload, UNIT_WAIT_S, e);
+    return r < 0 || !id->reload ? r : reload(f, id->reload, e);
 }
 
 static int request_other_names(struct fleet *f, struct json *keys, struct json *csrs, struct err *e)
