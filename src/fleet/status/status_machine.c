@@ -74,17 +74,26 @@ static bool follows_from_lost_quorum(const char *problem)
            fnmatch("cannot reach etcd*", problem, 0) == 0;
 }
 
-static void judge_clock(struct judge *j, struct json *row, const struct report *r)
+/* Returns the problem, which is not in the machine's row yet, or NULL. */
+static const char *judge_skew(struct judge *j, const struct report *r)
 {
     const int64_t skew_s = status_excess_skew_s(*r, j->majority_ahead_s);
 
+    if (!skew_s)
+        return NULL;
+    const char *text = text_fmt(j->a, "its clock is %s %s that of %s", status_span(j->a, skew_s),
+                                skew_s > 0 ? "ahead of" : "behind",
+                                j->clocks_agree ? "most machines" : j->in->self->name);
+    judge_add(j, j->problems, r->machine, text,
+              "'timedatectl' shows on each whether its clock is synchronized.");
+    return text;
+}
+
+static void judge_clock(struct judge *j, struct json *row, const struct report *r, const char *skew)
+{
     set_number(j, row, "clock_skew_s", status_clock_skew_s(r));
-    if (skew_s)
-        add_problem(j, row, r->machine,
-                    text_fmt(j->a, "its clock is %s %s that of %s", status_span(j->a, skew_s),
-                             skew_s > 0 ? "ahead of" : "behind",
-                             j->clocks_agree ? "most machines" : j->in->self->name),
-                    "'timedatectl' shows on each whether its clock is synchronized.");
+    if (skew)
+        json_add(json_get(row, "problems"), json_cstr(j->a, skew));
     json_each (cert, of_server(r, "certificates")) {
         const struct identity *id = identity_find(status_clean(j->a, cert->key));
         if (id && !id->kubernetes &&
@@ -150,6 +159,8 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     const struct slice unattested = json_get_str(r->json, "attestation_problem");
     const int64_t end_s = certificates_end_s(r);
     const char *renewal = j->vault_serves ? ASK_DOCTOR : "They are renewed once vault is unsealed.";
+    /* A wrong clock comes first, because its consequences would push it off the screen. */
+    const char *skew = judge_skew(j, r);
 
     if (!reported || reported->kind != JSON_ARR)
         add_problem(j, row, r->machine, "its report cannot be read", ASK_DOCTOR);
@@ -197,7 +208,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
         add_problem(j, row, r->machine, drift, "Type 'stead config apply' on a server.");
     judge_reboot(j, r);
     judge_work(j, row, r);
-    judge_clock(j, row, r);
+    judge_clock(j, row, r, skew);
     set_text(j, row, "version", status_clean_to(j->a, json_get_str(r->json, "version"), WORD_MAX));
     if (!slice_eq_str(json_get_str(r->json, "version"), STEAD_VERSION))
         judge_add(j, j->notes, r->machine, "runs another release than " STEAD_VERSION, "");

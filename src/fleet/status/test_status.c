@@ -155,6 +155,8 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{[3] = "'time_s':1000000006"}, HEALTH_DEGRADED, {"w1: its clock"}},
         {{[3] = "'time_s':999999988"}, HEALTH_DEGRADED, {"w1: its clock"}},
         {{[3] = "'time_s':999999990"}, HEALTH_GOOD},
+        {{[1] = "'time_s':1002000000,'problems':['1','2','3','4','5','6']"}, HEALTH_DEGRADED, {"b: its clock", "2 more"}},
+        {{[3] = "'time_s':1000000006,'warning':'x'"}, HEALTH_DEGRADED, {"w1: its clock", "w1: x"}},
         {{[1] = "'time_s':1000010800"}, HEALTH_DEGRADED, {"b: its clock is 3 h ahead of that of most"}},
         {{"", PAST, PAST, PAST}, HEALTH_DEGRADED, {"a: its clock is 34 days ahead of that of most"}, "b, c"},
         {{"", PAST, OFF, OFF}, HEALTH_DEGRADED, {"b: its clock is 34 days behind that of a"}},
