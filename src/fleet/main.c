@@ -82,6 +82,11 @@ static int run(const struct command *c, const void *options, char **args, struct
     fleet_init(&f);
     const bool remote = c->run_remote && login_exists();
     const int r = c->anywhere || remote ? 0 : unit_check_system(e);
+    /* Under sudo on a laptop, the login would be unknown, and the advice be to found a fleet. */
+    if (r < 0 && login_exists())
+        return err_say(
+            e, r, "%s; a login is not enough, because it acts on the machine where it is typed",
+            e->msg);
     if (r < 0)
         return c->run_remote
                    ? err_say(e, r, "%s; from outside a fleet, type 'stead login' first", e->msg)

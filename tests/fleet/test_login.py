@@ -5,7 +5,7 @@ import types
 
 import pytest
 
-from harness.fleet import found, refusal
+from harness.fleet import found, refusal, wait_ready
 from harness.machines import Machine, Machines
 from harness.rkt import why_no_pods
 
@@ -66,6 +66,7 @@ def test_the_policy_gives_the_role(site):
 
 
 def test_a_command_for_servers_does_not_advise_founding_a_fleet(site):
+    assert "a login is not enough" in refusal(site.ada, "stead unseal")
     assert "a login is not enough" in refusal(Machine(site.ada.dir, site.ada.name, site.ada.address), "HOME=/home/ada stead unseal")
 
 
@@ -130,6 +131,15 @@ def test_a_rollout_outlasts_its_client(site):
     logs = site.ada.until("grep -qF '[1/3] restart etcd' progress; kill $(<pid); grep -o 'stead logs .*' progress")
     site.ada.until(f"{logs} | grep 'exit status is 0'")
     assert site.c.sh("stead config get etcd.log-level") == "info"
+
+
+def test_a_server_without_its_vault_is_passed_over_for_a_command(site):
+    site.a.sh("systemctl stop stead-vault")
+    wait_ready(site.b, site.c)
+    # With a copy of the login, the later tests still ask a first.
+    assert site.ada.sh("cp -a .config copy; XDG_CONFIG_HOME=$HOME/copy stead config get etcd.log-level") == "info"
+    site.a.sh("systemctl start stead-vault")
+    wait_ready(site.a)
 
 
 def test_an_upgrade_is_followed_while_it_restarts_the_agent(site):

@@ -262,8 +262,8 @@ const struct command command_login = {
     "login', which replaces ~/.vault-token. "
     "Your role follows from the token's policy: stead-reader, stead-deployer or "
     "stead-administrator.\n\n"
-    "Afterwards, stead's commands status, logs, backup, remove, token, etcdctl, vault and kubectl "
-    "work on that fleet.\n\n"
+    "Afterwards, stead status, logs, backup, config, upgrade, remove, token, etcdctl, vault and "
+    "kubectl use that fleet.\n\n"
     "Typed alone by root on a server, it prints the line with which people log in.\n",
     COMMAND_OPTIONS(table, struct options),
     .n_arguments = -1,

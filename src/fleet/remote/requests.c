@@ -61,7 +61,8 @@ static int fleet_logs(struct fleet *f, const struct request *rq, struct json **r
     return any_logs(f, rq, ret, e);
 }
 
-/* The web page reports a change here, and then makes it with the person's own rights in etcd. */
+/* The web page reports a change here, and then makes it with the person's own rights in etcd.
+ * As check-run, it shows that this server could begin a command. */
 static int only_audit(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     return 0;
@@ -125,6 +126,7 @@ static const struct person_route {
     {ROUTE("revoke-tokens", invite_serve_revoke,  CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, NULL,      true},
     {ROUTE("check-removal", remove_serve_check,   CHANGES), PERSON_ADMINISTRATOR, AUDIT_ALWAYS,   "machine", true},
     {ROUTE("remove",        remove_serve,         CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, "machine", true},
+    {ROUTE("check-run",     only_audit,           CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, NULL,      true},
     {ROUTE("run",           run_serve,            CHANGES), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, "command", true},
     {ROUTE("output",        run_serve_output,     CHANGES), PERSON_ADMINISTRATOR, AUDIT_POLLED,   "id"},
     {ROUTE("backup",        backup_serve,         BACKUPS), PERSON_ADMINISTRATOR, AUDIT_REQUIRED, NULL,      true},

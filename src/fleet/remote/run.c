@@ -169,6 +169,8 @@ int run_remotely(struct fleet *f, const struct command *c, const void *options, 
     struct json *started = NULL;
     int r = session_open(f, false, e);
 
+    /* This passes over a server whose agent responds, but which lacks its vault or a quorum. */
+    r = r ?: session_call(f, "check-run", NULL, SESSION_TIMEOUT_MS, NULL, e) ?: session_save(f, e);
     if (r < 0)
         return r;
     /* No second server is tried, because the first may have begun although its response is lost. */
