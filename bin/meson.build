@@ -70,6 +70,7 @@ executable('stead-runner', '../src/runner/main.c', dependencies: dep_runner_ops,
   install_dir: get_option('libexecdir') / 'stead/runner' / host_machine.cpu_family())
 executable('stead-drill', drill_sources, dependencies: dep_drill, include_directories: inc,
   install: true, install_dir: libexec)
+executable('felt', felt_sources, dependencies: dep_felt, include_directories: inc, install: true, install_dir: libexec)
 subdir('rkt-plugins')
 subdir('man')
 if get_option('tests')

@@ -9,6 +9,7 @@ stead_demo = {'stead-demo': files('demo/demo.sh'), 'stead-demo-lib': files('demo
               'stead-demo-fleet': files('demo/fleet.sh'), 'stead-demo-machines': files('demo/machines.sh'),
               'stead-demo-check': files('demo/check.sh'),
               'stead-demo-drill': files('demo/drill.sh'),
+              'stead-demo-felt': files('demo/felt.sh'),
               'stead-demo-plan': files('demo/plan.sh'),
               'stead-demo-trust': files('demo/trust.sh'), 'stead-demo-vms': files('demo/vms.sh')}
 dep_stead = dep_hcl

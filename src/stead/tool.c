@@ -48,6 +48,7 @@ const struct tool tools[] = {
     {"flanneld", "a network that joins the pods of several machines"},
     {"check", "tests machines and pods with InSpec's profiles and Goss's files", "stead-check"},
     {"drill", "game days: faults with an undo, checklists and postmortems", "stead-drill"},
+    {"felt", "load on a web site from real browsers"},
     {"announce", "keeps a service in skydns and vulcand while it runs"},
     {"plan", "plans of OpenTofu and Terraform that are approved in vault", "stead-plan"},
     {"approve", "shows such a plan, and approves it", "stead-plan", .is_command = true},
