@@ -86,7 +86,7 @@ static void write_plot(FILE *out, const struct results *r, const struct plot *p)
 
     fprintf(out, "<figure><figcaption>%s:", p->title);
     for (enum line line = p->first; line <= p->last; line++) {
-        fprintf(out, " <b style='color:%s'>&#9632;</b> %s", colors[line - p->first],
+        fprintf(out, " <b style='color:%s'>&#9632;</b> %s", colors[line != p->first],
                 line_names[line]);
         for (size_t i = 0; i < INTERVALS_MAX && r->intervals[i].seconds; i++)
             top = fmax(top, ceil(value_of(&r->intervals[i], line)));
@@ -98,7 +98,7 @@ static void write_plot(FILE *out, const struct results *r, const struct plot *p)
     fprintf(out, "<text x=-5 y=%g>0</text><text x=%g y=%g>%" PRIu64 " s</text>", PLOT_HEIGHT + 4,
             PLOT_WIDTH, PLOT_HEIGHT + 16, r->seconds);
     for (enum line line = p->first; line <= p->last; line++)
-        write_line(out, r, line, top, colors[line - p->first]);
+        write_line(out, r, line, top, colors[line != p->first]);
     fprintf(out, "</svg></figure>\n");
 }
 

@@ -25,10 +25,10 @@ enum measure {
     MEASURE_LCP,
     MEASURE_CLS,
     MEASURE_INP,
-    MEASURE_VITALS,
-    MEASURE_ITERATION = MEASURE_VITALS,
+    MEASURE_ITERATION,
     MEASURE_STEPS,
 };
+#define MEASURE_VITALS MEASURE_ITERATION /* This many come first, and are web vitals. */
 extern const char *const measure_names[MEASURE_STEPS];
 
 struct interval {

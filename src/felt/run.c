@@ -73,18 +73,54 @@ static void tick(struct users *all, uint64_t users, struct cpu_ticks *last)
                 r->seconds, users, iterations, failures, requests, cpu);
 }
 
-static void await_signal(struct users *all, int signals, unsigned *count)
+static bool await_signal(int signals)
 {
     struct signalfd_siginfo info;
 
-    if (poll(&(struct pollfd){signals, POLLIN}, 1, POLL_MS) <= 0 ||
-        read(signals, &info, sizeof info) < 0)
-        return;
+    return poll(&(struct pollfd){signals, POLLIN}, 1, POLL_MS) > 0 &&
+           read(signals, &info, sizeof info) > 0;
+}
+
+static void *run_check(void *users)
+{
+    struct users *all = users;
+    struct err e = {0};
+
+    if (users_check(all, &e) < 0)
+        all->failure = e;
+    return NULL;
+}
+
+/* The check has a thread, so that a signal ends a start that hangs. */
+static int check_browser(struct users *all, int signals, struct err *e)
+{
+    pthread_t thread;
+    const int r = -pthread_create(&thread, NULL, run_check, all);
+
+    if (r < 0)
+        return err_set(e, r, "start a thread");
+    while (pthread_tryjoin_np(thread, NULL) == EBUSY)
+        if (await_signal(signals)) {
+            browser_kill(all->browser);
+            pthread_join(thread, NULL);
+            return err_say(e, ERR_CANCELED, "the start was interrupted");
+        }
+    *e = all->failure;
+    return e->code;
+}
+
+/* Returns whether the signal leaves the run incomplete. It is the normal end of one without a
+ * limit. */
+static bool stop_users(struct users *all, unsigned *count)
+{
+    const bool early = !all->stopping && (all->conf->max_time_s || all->conf->iterations);
+
     all->stopping = true;
     if (++*count > 1)
         browser_kill(all->browser);
     else
         fprintf(stderr, "The users finish their steps. A second signal ends them at once.\n");
+    return early || *count > 1;
 }
 
 static bool wants_users(const struct users *all, size_t n)
@@ -103,12 +139,14 @@ static int supervise(struct users *all, int signals, struct err *e)
     const uint64_t began_ns = now_ns(), gap_ns = c->threads > 1 ? c->ramp_ns / (c->threads - 1) : 0;
     uint64_t peak = 0;
     unsigned n_signals = 0;
+    bool interrupted = false;
     size_t n = 0;
     int r = 0;
 
     /* The run ends with a whole second, so that the last interval counts like the others. */
     for (bool busy = true; busy;) {
-        await_signal(all, signals, &n_signals);
+        if (await_signal(signals))
+            interrupted = stop_users(all, &n_signals);
         const uint64_t elapsed_ns = now_ns() - began_ns;
         while (r == 0 && wants_users(all, n) && n * gap_ns <= elapsed_ns) {
             all->running++;
@@ -131,12 +169,13 @@ static int supervise(struct users *all, int signals, struct err *e)
     if (r < 0)
         return err_set(e, r, "start a user's thread");
     *e = all->failure;
-    return n_signals > 1 ? err_say(e, ERR_CANCELED, "the run was interrupted") : e->code;
+    return interrupted ? err_say(e, ERR_CANCELED, "the run was interrupted") : e->code;
 }
 
 int run_load(const struct conf *c, struct results *results, struct err *e)
 {
-    static const int caught[] = {SIGINT, SIGTERM, SIGHUP};
+    /* A blocked signal arrives even if nohup has it ignored. */
+    const int caught[] = {SIGINT, SIGTERM, signal(SIGHUP, SIG_IGN) == SIG_IGN ? 0 : SIGHUP};
     cleanup_close int signals = process_catch_signals(caught, ARRAY_LEN(caught), 0);
     struct users all = {c, .lock = PTHREAD_MUTEX_INITIALIZER, .results = results};
 
@@ -144,7 +183,8 @@ int run_load(const struct conf *c, struct results *results, struct err *e)
         return err_set(e, signals, "catch signals");
     (void)signal(SIGPIPE, SIG_IGN);
     process_raise_file_limit();
-    int r = browser_start(c, &results->scenario->hosts, &all.browser, e) ?: users_check(&all, e);
+    int r = browser_start(c, &results->scenario->hosts, &all.browser, e)
+                ?: check_browser(&all, signals, e);
     if (r == -EPIPE)
         err_say(e, r, "Chromium does not start: install the package chromium, or give --chromium");
     r = r ?: supervise(&all, signals, e);

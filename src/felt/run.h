@@ -8,8 +8,9 @@
 #include "felt/results.h"
 
 /* Runs until the options or a signal end it. Steps that have begun are finished, unless a second
- * signal comes. Returns 0, ERR_MALFORMED for a step that the browser cannot read, or another
- * failure of the run itself, after which the results hold what was measured. */
+ * signal comes. Returns 0, ERR_MALFORMED for a step that the browser cannot read, ERR_CANCELED if a
+ * signal has cut it short, or another failure of the run itself, after which the results hold what
+ * was measured. */
 int run_load(const struct conf *c, struct results *results, struct err *e);
 
 #endif

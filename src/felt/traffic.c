@@ -94,7 +94,9 @@ static bool on_response(struct traffic *t, const struct json *params)
         FAIL(t, "status %" PRId64 " from %s", status, rq->url);
     else if (status >= 400)
         snprintf(t->warning, sizeof t->warning, "status %" PRId64 " from %s", status, rq->url);
-    /* A fetch() never finishes if the page does not read its body. */
+    /* A fetch() never finishes if the page does not read its body, but it may still fail. */
+    if (has(params, "type", "Fetch"))
+        t->bodies[t->n_bodies++ % BODIES_MAX] = *rq;
     return has(params, "type", "Fetch") || status >= 400 ? on_finished(t, params) : true;
 }
 
@@ -103,7 +105,12 @@ static bool on_failed(struct traffic *t, const struct json *params)
     const struct request *rq = find(t, params);
     char why[MESSAGE_CHARS / 4];
 
-    copy(why, sizeof why, json_get_str(params, "errorText"));
+    for (size_t i = 0; !rq && i < MIN(t->n_bodies, BODIES_MAX); i++)
+        if (has(params, "requestId", t->bodies[i].id))
+            rq = &t->bodies[i];
+    copy(why, sizeof why,
+         json_get(params, "corsErrorStatus") ? SLICE_LIT("a CORS error")
+                                             : json_get_str(params, "errorText"));
     if (!rq || json_get_bool(params, "canceled", false))
         return on_finished(t, params);
     /* The page's own policy has nothing to do with the load. */
@@ -146,6 +153,12 @@ static bool on_stopped(struct traffic *t, const struct json *params)
     return has(params, "frameId", t->frame);
 }
 
+static bool on_window(struct traffic *t, const struct json *params)
+{
+    snprintf(t->warning, sizeof t->warning, "the page opens another tab, which is not measured");
+    return false;
+}
+
 static bool on_crash(struct traffic *t, const struct json *params)
 {
     FAIL(t, "the tab has crashed, perhaps for lack of memory on this machine");
@@ -167,6 +180,7 @@ void traffic_observe(struct traffic *t, const struct json *event, uint64_t at_ns
         {"Page.navigatedWithinDocument", on_navigated_within},
         {"Page.frameStartedLoading", on_started},
         {"Page.frameStoppedLoading", on_stopped},
+        {"Page.windowOpen", on_window},
         {"Inspector.targetCrashed", on_crash},
     };
 

@@ -11,6 +11,7 @@
 #define ID_CHARS      48   /* Chromium's ids have up to 32 characters. */
 #define MESSAGE_CHARS 300  /* A page chooses its URLs, so messages are cut. */
 #define PENDING_MAX   4096 /* Chromium itself refuses a page's requests before this. */
+#define BODIES_MAX    64u  /* A page seldom receives more at once. */
 
 struct request {
     char id[ID_CHARS], loader[ID_CHARS], url[MESSAGE_CHARS / 2];
@@ -25,6 +26,8 @@ struct traffic {
 
     struct request *pending;
     size_t n_pending;
+    struct request bodies[BODIES_MAX]; /* A ring of the last fetches whose headers have arrived. */
+    size_t n_bodies;
     bool loading;
     uint64_t requests, navigations;
     uint64_t changed_ns;         /* When a request or a load has last begun or ended. */

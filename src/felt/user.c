@@ -58,7 +58,7 @@ static int read_vitals(struct visit *v, struct err *e)
     const double origin = json_number(v->tab.result, "origin", 0);
 
     if (r < 0)
-        return r == ERR_UNAVAILABLE || r == ERR_DEADLINE ? 0 : r;
+        return r == ERR_UNAVAILABLE ? 0 : r;
     if (origin != v->origin)
         record_vitals(v);
     v->origin = origin;
@@ -135,6 +135,14 @@ static int save_screenshot(struct visit *v, struct err *e)
     return r ?: out_file_write(path, slice_of(png, n), 0600, e);
 }
 
+static bool precedes_wait(const struct visit *v)
+{
+    const struct scenario *s = v->all->results->scenario;
+    const enum step_kind next = v->step + 1 < s->n_steps ? s->steps[v->step + 1].kind : STEP_CLOSE;
+
+    return next == STEP_WAIT || next == STEP_EXPRESSION;
+}
+
 static int play_step(struct visit *v, const struct step *step, struct err *e)
 {
     const struct conf *c = v->all->conf;
@@ -142,10 +150,13 @@ static int play_step(struct visit *v, const struct step *step, struct err *e)
     const bool sleeps = step->kind == STEP_SLEEP;
     uint64_t ns = 0;
 
-    v->tab.deadline_ns = now_ns() + (step->timeout_ms ? step->timeout_ms * NS_PER_MS : c->timeout_ns);
+    v->tab.deadline_ns =
+        now_ns() + (step->timeout_ms ? step->timeout_ms * NS_PER_MS : c->timeout_ns);
     int r = sleeps ? nap(v, step, value, &ns, e) : perform_step(&v->tab, step, value, &ns, e);
-    v->tab.deadline_ns = now_ns() + SCREENSHOT_NS;
-    r = r ?: read_vitals(v, e);
+    v->tab.deadline_ns = now_ns() + MAX(c->timeout_ns, SCREENSHOT_NS);
+    /* The vitals await the first paint, and that time would be missing from a wait. */
+    if (r == 0 && !precedes_wait(v))
+        r = read_vitals(v, e);
     if (r == 0 && c->screenshot && v->number == 1)
         r = save_screenshot(v, e);
     const double ms = (double)ns / NS_PER_MS;

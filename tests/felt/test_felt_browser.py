@@ -44,10 +44,25 @@ def test_the_guides_scenario_measures_a_known_delay_with_separate_users(tmp_path
 
 def test_a_step_lasts_until_the_requests_that_it_causes_have_ended(tmp_path, site):
     page = """<p onclick="alert(1); fetch('/a?ms=300').then(() => fetch('/b?ms=400')); fetch('/poll?ms=100000')">Go</p>
-        <script>new EventSource('/events?ms=100000'); new Worker('/worker')</script><img src="/gone?status=404"><a href=#x>x</a>"""
-    results, _ = felt(tmp_path, [site.open(page), action("click_one", "p"), action("click", "a")], "--test", "--ignore=/poll")
+        <script>new EventSource('/events?ms=100000'); new Worker('/worker')</script><img src="/gone?status=404"><a href=#x>x</a>
+        <b onclick="window.open('/tab')">b</b>"""
+    results, _ = felt(tmp_path, [site.open(page), action("click_one", "p"), action("click", "a"), action("click", "b")],
+                      "--test", "--ignore=/poll")
     assert results["measures"]["step2"]["min"] >= 700
-    assert [w["message"] for w in results["warnings"]] == [f"status 404 from {site.url[7:]}/gone"]
+    assert [w["message"] for w in results["warnings"]] == [f"status 404 from {site.url[7:]}/gone",
+                                                           "the page opens another tab, which is not measured"]
+
+
+def test_a_wait_includes_the_time_until_a_blank_page_shows_something(tmp_path, site):
+    page = """<body><script>new EventSource('/events?ms=2000').onerror = () => document.body.innerHTML = '<p>Here'</script>"""
+    results, _ = felt(tmp_path, [site.open(page), action("wait_for_element", "p")], "--test")
+    assert results["measures"]["iteration"]["min"] > 1000 and results["measures"]["fcp"]["count"] == 1
+
+
+def test_a_page_that_hangs_during_the_last_step_does_not_pass(tmp_path, site):
+    steps = [site.open("a") | {"timeout": 60000}, recorded("waitForExpression", expression="setTimeout(() => { for (;;); }, 100)"),
+             action("sleep", value=3000)]
+    assert "the page does not respond" in felt(tmp_path, steps, "--test", "--timeout=10s", status=99)[1]
 
 
 def test_every_kind_of_recorded_step_has_its_effect(tmp_path, site):
@@ -79,12 +94,14 @@ def test_every_kind_of_recorded_step_has_its_effect(tmp_path, site):
 @pytest.mark.parametrize("second, message", [
     (action("click", "a"), "status 404 from"), (action("click", "b"), "status 503 from"),
     (action("click", "i", timeout=3000), "/slow is still pending"), (action("wait_for_element", "u", timeout=3000), "no element matches"),
+    (recorded("waitForExpression", expression="fetch('/x?length=999').then(r => r.text()).catch(() => {})", timeout=10000), "LENGTH_MISMATCH"),
+    (recorded("waitForExpression", expression="(window.u ??= fetch(origin.replace('127.0.0.1', 'localhost'))) && false"), "a CORS error"),
     (action("check_element_exists", "a", value="other"), "no element has that text"),
     (recorded("waitForExpression", expression="boom()", timeout=3000), "?[2J<script>")])
 def test_a_failure_has_its_cause_and_a_screenshot(tmp_path, site, second, message):
     page = r"""<a href="/x?status=404&token=hush">a</a><b onclick="fetch('/x?status=503')">b</b>
         <i onclick="location = '/slow?ms=100000'">i</i><script>boom = () => { throw Error('\x1b[2J<script>') }</script>"""
-    results, said = felt(tmp_path, [site.open(page), second], "--test", "--html=r.html", status=99)
+    results, said = felt(tmp_path, [site.open(page), second], "--test", "--html=r.html", "--allow-host=localhost", status=99)
     [error], report = results["errors"], (tmp_path / "r.html").read_text()
     assert error["step"] == 2 and message in error["message"] and "token=" not in said
     assert "data:image/jpeg;base64,/9j/" in report and "<svg" in report and "<script" not in report
@@ -125,12 +142,16 @@ def test_users_ramp_up_and_a_run_without_a_whole_iteration_does_not_pass(tmp_pat
     assert "1 s: users 1" in said and results["users"] == 2 and "no iteration has ended" in said
 
 
-@pytest.mark.parametrize("victim, status, verdict", [("felt", 0, "has passed"), ("browser", 1, "incomplete: Chromium has ended")])
-def test_an_early_end_gives_a_report_and_leaves_nothing(tmp_path, site, victim, status, verdict):
+@pytest.mark.parametrize("victim, flags, status, verdict", [
+    ("felt", [], 0, "has passed"), ("felt", ["--max-time=3600"], 1, "incomplete: the run was interrupted"),
+    ("browser", [], 1, "incomplete: Chromium has ended")])
+def test_an_early_end_gives_a_report_and_leaves_nothing(tmp_path, site, victim, flags, status, verdict):
     (tmp_path / "s.json").write_text(json.dumps({"steps": [site.open("a")]}))
-    with subprocess.Popen([program("felt"), "--threads=1", tmp_path / "s.json"], stdout=subprocess.PIPE, text=True) as run, \
+    with subprocess.Popen(["nohup", program("felt"), "--threads=1", *flags, tmp_path / "s.json"], stdout=subprocess.PIPE, text=True) as run, \
             contextlib.ExitStack() as stack:
         stack.callback(run.kill)
+        until(lambda: site.seen("/"))
+        run.send_signal(signal.SIGHUP)
         until(lambda: len(site.seen("/")) > 1)
         browser = int(pathlib.Path(f"/proc/{run.pid}/task/{run.pid}/children").read_text().split()[0])
         profile = re.search(r"--user-data-dir=(\S+?)/profile", pathlib.Path(f"/proc/{browser}/cmdline").read_text())[1]

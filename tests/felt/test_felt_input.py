@@ -44,3 +44,10 @@ def test_the_browser_gets_the_hosts_of_a_file_as_people_save_it_and_no_secret(tm
                    {"action": "sleep", "value": "10", "assertedEvents": [{"type": "navigation", "url": "http://[::1]/"}]}]}"""
     _, said = felt(tmp_path, (mark + text.replace("\n", line_end)).encode(), "--chromium=./browser", status=1, FELT_VAR_site="b.test")
     assert "MAP * ~NOTFOUND, EXCLUDE a.test, EXCLUDE b.test, EXCLUDE ::1; secret=." in said and "Chromium does not start" in said
+
+
+def test_a_signal_ends_a_start_that_hangs(tmp_path):
+    (tmp_path / "browser").write_text("#!/bin/sh\nkill -INT $PPID\nexec sleep 10\n")
+    (tmp_path / "browser").chmod(0o755)
+    assert "the start was interrupted" in felt(tmp_path, [OPEN], "--chromium=./browser", status=1, TMPDIR=str(tmp_path))[1]
+    assert not list(tmp_path.glob("felt-*"))

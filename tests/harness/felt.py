@@ -35,7 +35,7 @@ def felt(directory: pathlib.Path, scenario: list[Any] | bytes, *flags: str, stat
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    """The query may have a delay as `ms`, a `status`, and a location as `to`."""
+    """The query may have a delay as `ms`, a `status`, a false `length`, and a location as `to`."""
     server: "Site"
 
     def do_GET(self) -> None:
@@ -47,6 +47,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_response(302 if "to" in query else int(query.get("status", 200)))
             for name, value in ("Content-Type", "text/html; charset=utf-8"), ("Set-Cookie", "seen=1"), ("Location", query.get("to", "")):
                 self.send_header(name, value)
+            if "length" in query:
+                self.send_header("Content-Length", query["length"])
             self.end_headers()
             self.wfile.write(b"<!doctype html>" + self.server.pages.get(path, "<h1>Welcome</h1>").encode())
 
