@@ -294,9 +294,17 @@ int client_conn_open(struct client *c, uint64_t deadline_ns, struct err *e)
     }
 }
 
+/* Nobody reads from an idle connection. A write on one that the server has closed meanwhile would
+ * fail, and could not be repeated. */
+static bool has_closed_while_idle(const struct client *c)
+{
+    return list_empty(&c->streams) && poll(&(struct pollfd){c->fd, POLLRDHUP}, 1, 0) > 0;
+}
+
 bool client_conn_usable(const struct client *c)
 {
-    return c->grpc && grpc_client_usable(c->grpc) && !grpc_client_done(c->grpc);
+    return c->grpc && grpc_client_usable(c->grpc) && !grpc_client_done(c->grpc) &&
+           !has_closed_while_idle(c);
 }
 
 void client_conn_close(struct client *c, const char *text)

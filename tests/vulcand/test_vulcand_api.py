@@ -105,3 +105,15 @@ def test_without_etcd_only_calls_that_need_it_fail(new_vulcand, fresh):  # noqa:
         assert {call.result()[0] for call in calls} == {503}
     fresh.start()
     until(lambda: vulcand.api("GET", "backends/b")[0] == 200)
+
+
+@pytest.mark.slow
+def test_the_first_write_after_a_restart_of_etcd_succeeds(new_vulcand, fresh):  # noqa: F811
+    def write_with_each_worker():
+        return {vulcand.api("POST", "backends", {"Backend": {"Id": f"b{i}", "Type": "http"}})[0] for i in range(20)}
+
+    vulcand = new_vulcand(etcd=fresh)
+    assert write_with_each_worker() == {200}
+    fresh.kill()
+    fresh.start()
+    assert write_with_each_worker() == {200}
