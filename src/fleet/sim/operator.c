@@ -21,7 +21,8 @@ static struct host *pick_server(struct world *w, const struct host *except)
 
 static int type(struct world *w, struct host *h, enum stage stage, int64_t kill_after)
 {
-    return command_begin(w, h, (struct wanted){stage}, ROLE_SERVER, kill_after);
+    return command_begin(w, h, (struct wanted){stage},
+                         h->i < LIFE_SERVERS ? ROLE_SERVER : ROLE_WORKER, kill_after);
 }
 
 static void init(struct world *w, struct host *h, int64_t n)

@@ -25,7 +25,8 @@ static int read_rollout(struct fleet *f, const char *holder, int64_t *ret_when, 
     if (!entry || (holder && slice_eq_str(key_entry_value(entry), holder)))
         return 0;
     return err_say(e, ERR_IN_USE,
-                   "%s is restarting services; if it was interrupted, type it again there, or wait "
+                   "%s is restarting services; if it was interrupted, type it again there (from a "
+                   "laptop, after 'stead login' at that server), or wait "
                    "until etcd's key " ROLLOUT_KEY " expires",
                    text_ascii(&f->a, key_entry_value(entry), SHOWN_MAX));
 }
