@@ -11,7 +11,8 @@
 
 #define MESSAGE_MAX ((size_t)16 << 20) /* A screenshot fits. Larger messages are dropped. */
 #define QUEUE_MAX   (4 * MESSAGE_MAX)  /* A page may cause events faster than they are handled. */
-#define LOG_TAIL    600                /* bytes, which fit into an error */
+#define TMPDIR_MAX  40  /* Chromium makes a socket below it, whose path has at most 107 bytes. */
+#define LOG_TAIL    600 /* bytes, which fit into an error */
 
 struct channel {
     struct browser *browser;
@@ -150,7 +151,9 @@ int browser_start(const struct conf *c, const struct hosts *hosts, struct browse
                   struct err *e)
 {
     struct browser *b = *ret = xcalloc(1, sizeof *b + c->threads * sizeof *b->channels);
-    cleanup_free char *dir = xasprintf("%s/felt-XXXXXX", getenv("TMPDIR") ?: "/tmp");
+    const char *temp = getenv("TMPDIR") ?: "";
+    cleanup_free char *dir =
+        xasprintf("%s/felt-XXXXXX", *temp == '/' && strlen(temp) <= TMPDIR_MAX ? temp : "/tmp");
     int to[2] = {-1, -1}, from[2] = {-1, -1};
 
     pthread_mutex_init(&b->lock, NULL);

@@ -170,7 +170,8 @@ static int write_reports(struct felt *f, struct err *e)
         if (o->path)
             r = write_output(o, &f->report, e) ?: r;
     }
-    report_text(&f->report, summary);
+    if (f->report.results->seconds)
+        report_text(&f->report, summary);
     return fflush(summary) != 0 ? err_set(e, -errno, "write the summary") : r;
 }
 
@@ -188,9 +189,10 @@ static int test_site(struct felt *f, struct err *e)
     utf8_tame(why.msg, strlen(why.msg), false);
     f->report.results = results;
     f->report.failure = r < 0 ? why.msg : NULL;
-    if (results->seconds)
+    /* Even a failed start replaces the files, which may say that an earlier run has passed. */
+    if (r != ERR_MALFORMED)
         r = write_reports(f, e) ?: r;
-    else
+    if (!results->seconds)
         err_say(e, r, "%s: %s", r == ERR_MALFORMED ? f->path : f->conf.chromium, why.msg);
     const int status = r == ERR_MALFORMED          ? EXIT_USAGE
                        : r < 0                     ? 1

@@ -51,3 +51,9 @@ def test_a_signal_ends_a_start_that_hangs(tmp_path):
     (tmp_path / "browser").chmod(0o755)
     assert "the start was interrupted" in felt(tmp_path, [OPEN], "--chromium=./browser", status=1, TMPDIR=str(tmp_path))[1]
     assert not list(tmp_path.glob("felt-*"))
+
+
+def test_a_failed_start_replaces_the_results_of_an_earlier_run(tmp_path):
+    (tmp_path / "m").write_text("felt_passed 1")
+    results, _ = felt(tmp_path, [OPEN], "--chromium=false", "--metrics=m", "--html=r.html", status=1)
+    assert "does not start" in results["incomplete"] and 'felt_passed{scenario="s.json"} 0' in (tmp_path / "m").read_text()
