@@ -200,7 +200,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return err_say(e, ERR_USAGE, "a fleet has at most %d servers", SERVERS_MAX);
     r = r ?: choose_firewall(f, o, &b.conf, e);
     r = r ?: get_token(f, role, &b.conf, e) ?: run_phase(&b, &check, e) ?: check_distinct(&b, e);
-    if (r < 0)
+    if (r != 0)
         return r;
     if (o->dry_run) {
         for (const struct ssh_host *h = b.hosts; h < b.hosts + b.n; h++)
