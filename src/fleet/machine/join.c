@@ -13,10 +13,10 @@
 #include "fleet/trust/prover.h"
 
 #define HELLO_TIMEOUT_MS 10000
-#define CHECK_WAIT_S     30 /* It allows for an election, and for another vault to take over. */
-#define BUSY_WAIT_NS     (600 * NS_PER_S) /* A slow server admits MACHINES_MAX machines in this time. \
-                                           */
-#define BUSY_PAUSE_MS 5000                /* Each attempt costs the server a handshake. */
+#define CHECK_WAIT_S     30   /* It allows for an election, and for another vault to take over. */
+#define BUSY_PAUSE_MS    5000 /* Each attempt costs the server a handshake. */
+/* A slow server admits MACHINES_MAX machines in this time. */
+#define BUSY_WAIT_NS (600 * NS_PER_S)
 
 void joining_deinit(struct joining *j)
 {

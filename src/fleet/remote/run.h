@@ -10,9 +10,6 @@
 #include "fleet/agent/routes.h"
 #include "fleet/cmd/command.h"
 
-/* The unit sets this variable. Nobody can answer a prompt there. */
-#define RUN_VARIABLE "STEAD_REMOTE_COMMAND"
-
 /* Starts a "command", which has one word on each line, with an "input", and gives its "id". */
 route_handler run_serve;
 /* Gives the "stderr" of that "id" from an "offset" in bytes, and after its end "stdout" and the

@@ -6,7 +6,6 @@
 #include "fleet/client/vault.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/window.h"
-#include "fleet/remote/run.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/locks.h"
@@ -62,7 +61,8 @@ int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
 
     if (ro->dry_run || by_peers || !rolling_has_server(ro))
         return 0;
-    if (getenv(RUN_VARIABLE))
+    /* stead-remote@.service sets this variable. Nobody can answer a prompt there. */
+    if (getenv("STEAD_REMOTE_COMMAND"))
         return err_say(e, ERR_CONFIG,
                        "in this fleet, a restart of vault needs the unseal keys, so nothing was "
                        "restarted: type the command as root on a server");
