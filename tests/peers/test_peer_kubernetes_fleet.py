@@ -96,7 +96,8 @@ def test_a_deployment_answers_through_its_service_by_name(cluster):
 def test_a_running_pod_resolves_names_after_its_machine_has_moved(cluster):
     server, worker, _ = cluster
     for old, new in ("10.0.0.2", "10.0.0.22"), ("10.0.0.22", "10.0.0.2"):
-        worker.sh(f"ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0; stead move")
+        worker.sh(f"""route=$(ip route show default); ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0
+            ip route add $route; stead move""")
         assert server.until("kubectl exec deploy/web -- busybox timeout 20 busybox wget -qO- http://web/") == "web"
         server.until("stead status")
 
@@ -210,6 +211,10 @@ def test_the_api_server_reaches_etcd_after_the_ca_is_rotated(cluster):
 def test_a_restore_brings_the_cluster_back_on_another_machine(cluster):
     server, blank, fleet = cluster
     blank.sh("stead leave --local")
+    server.sh("install -d -o 1234 /home/ada")
+    server.sh(f"setpriv --reuid=1234 --regid=1234 --clear-groups env -C /home/ada HOME=/home/ada {server.sh('stead login')} -",
+              stdin=fleet.root_token)
+    assert "person:" in server.sh("kubectl get clusterrolebindings -o wide")
     server.sh("kubectl create configmap kept --from-literal=word=hello; cp $(stead backup) /root/backup")
     token = server.sh("kubectl create token default")
     shutil.copy(server.root / "root/backup", blank.root / "root")
@@ -218,5 +223,6 @@ def test_a_restore_brings_the_cluster_back_on_another_machine(cluster):
     blank.sh("stead restore --kubernetes /opt/all /root/backup", stdin="\n".join(fleet.keys) + "\n")
     assert blank.sh("/opt/all/kubectl get nodes --no-headers").split()[:2] == ["w", "Ready"]
     assert blank.sh("/opt/all/kubectl get configmap kept -o jsonpath={.data.word}") == "hello"
+    assert "person:" not in blank.sh("/opt/all/kubectl get clusterrolebindings -o wide")
     whoami = f"/opt/all/kubectl --kubeconfig=/dev/null -s {API} --certificate-authority={PKI}/kube-ca.pem --token={token} auth whoami"
     assert "system:serviceaccount:default:default" in blank.sh(whoami)
