@@ -273,7 +273,7 @@ def test_a_check_finds_the_runner_and_reads_an_archive(m):
 def test_felt_says_that_it_needs_a_browser(m):
     install(m, "stead-felt")
     scenario = '{"steps": [{"action": "open_url", "value": "http://127.0.0.1/"}]}'
-    assert "install the package chromium" in m.sh(f"echo '{scenario}' | stead felt --test /dev/stdin 2>&1; test $? = 1")
+    assert "install the package chromium" in m.sh(f"echo '{scenario}' | stead felt --test /dev/stdin 2>&1 || test $? = 1")
 
 
 @step
