@@ -280,6 +280,7 @@ int membership_promote(struct fleet *f, struct err *e)
         if (r < 0)
             return r;
         etcd_probe_members(f, &c.etcd);
+        c.sealed = vault_probe(f, &(struct err){0}) != VAULT_UNSEALED;
         const struct member *next = cluster_next_voter(&c);
         r = next ? etcd_promote(f, next->id, e) : 0;
         if (r < 0 || !next)

@@ -141,10 +141,18 @@ int cluster_plan_removal(struct cluster *c, const char *name, struct change *ret
     return 0;
 }
 
+/* With Raft storage, etcd's certificates expire within days, and without a quorum a server can
+ * renew them only with its own vault. A voter without one could thus cost the quorum for good. */
+static bool awaits_its_vault(const struct cluster *c, const struct machine *m)
+{
+    return c->roster->settings.storage == STORAGE_RAFT && !m->voter &&
+           (strcmp(m->name, c->self->name) == 0 ? c->sealed : m->sealed);
+}
+
 const struct member *cluster_next_voter(struct cluster *c)
 {
     roster_each_server (m, c->roster)
-        if (m->removing)
+        if (m->removing || awaits_its_vault(c, m))
             count_out(cluster_member(c, m));
     return quorum_next_voter(&c->etcd);
 }

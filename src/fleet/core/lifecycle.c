@@ -24,7 +24,7 @@ static const struct rule joining[] = {
     {STEP_START_AGENT},
     {STEP_STOP_STANDALONE, .unless = IF_SERVER},
     {STEP_JOIN_ETCD, IF_SERVER},
-    {STEP_PROMOTE, IF_SERVER},
+    {STEP_PROMOTE, IF_SERVER, .unless = IF_RAFT},
     {STEP_START_VAULT, IF_SERVER},
     {STEP_END},
 };
@@ -68,6 +68,7 @@ static const struct rule serving[] = {
     {STEP_AWAIT_NODE, IF_KUBERNETES, .unless = IF_MEMBER},
     {STEP_DELETE_OLD_NODES, IF_KUBERNETES | IF_RESTORING},
     {STEP_AWAIT_HEALTH, .unless = IF_MEMBER},
+    {STEP_PROMOTE, IF_SERVER | IF_RAFT | IF_JOINING},
     {STEP_BECOME_MEMBER, .unless = IF_MEMBER},
     {STEP_REMOVE_CA_KEY, IF_CA_KEY, .unless = IF_RESTORING},
     {STEP_END},

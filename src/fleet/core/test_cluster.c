@@ -69,12 +69,29 @@ static void a_removal_finds_the_member_of_an_unfinished_move(void **state)
     assert_ptr_equal(f->change.member, &f->members[D]);
 }
 
+static void with_raft_storage_a_learner_votes_only_once_its_vault_is_unsealed(void **state)
+{
+    struct fixture *f = *state;
+
+    f->members[B].voter = f->members[C].voter = f->members[D].voter = false;
+    f->machines[C].sealed = true;
+    assert_non_null(cluster_next_voter(&f->cluster));
+    f->roster.settings.storage = STORAGE_RAFT;
+    assert_null(cluster_next_voter(&f->cluster));
+    /* A server knows its own vault before it has published that. */
+    f->members[C].up = true;
+    f->cluster.self = &f->machines[C];
+    assert_non_null(cluster_next_voter(&f->cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(two_removals_do_not_count_on_each_other, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_removal_finds_the_member_of_an_unfinished_move, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(
+            with_raft_storage_a_learner_votes_only_once_its_vault_is_unsealed, set_up, tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

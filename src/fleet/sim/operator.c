@@ -199,13 +199,22 @@ static void leave_alone(struct world *w, struct host *h)
         (void)command_begin(w, h, (struct wanted){STAGE_LEAVING, .end_fleet = true}, 0, 0);
 }
 
-/* Whether none of the servers that the machine knows is one any more, so that it has to join anew.
- */
+/* Whether neither the machine nor any server that it can ask knows a voter, so that it has to join
+ * anew. */
 static bool is_stranded(const struct world *w, const struct host *h)
 {
-    world_each_seat(s, w) if (h->files.servers >> s->i & 1 &&
-                              w->data.records[s->i].role == ROLE_SERVER &&
-                              (s != h || w->data.etcd[h->i].voter)) return false;
+    unsigned known = h->files.servers;
+
+    for (unsigned before = 0; known != before;) {
+        before = known;
+        for (size_t i = 0; i < LIFE_SERVERS; i++) {
+            if (!(known >> i & 1) || w->data.records[i].role != ROLE_SERVER)
+                continue;
+            if (w->data.etcd[i].voter)
+                return false;
+            known |= w->hosts[i].files.servers;
+        }
+    }
     return true;
 }
 
