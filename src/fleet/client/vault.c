@@ -2,6 +2,7 @@
 
 #include "cli/ask.h"
 #include "fleet/client/https.h"
+#include "fleet/cluster/registry.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/token.h"
 #include "fleet/pki/cert.h"
@@ -126,9 +127,15 @@ int vault_probe(struct fleet *f, struct err *e)
 static int join_raft(struct fleet *f, struct err *e)
 {
     int r = err_say(e, ERR_CONFIG, "vault is not initialized");
+    struct machine own = {0};
 
     if (f->roster.settings.storage != STORAGE_RAFT)
         return r;
+    const int found = registry_get_machine(f, f->self.name, &own, &(struct err){0});
+    /* A removal would not know of the new node, which would then count for vault's quorum. */
+    if (own.removing || found == ERR_NOT_FOUND || found == ERR_PERMISSION_DENIED)
+        return err_say(e, ERR_CONFIG, "%s seems to have been removed, so its vault stays sealed",
+                       f->self.name);
     roster_each_server (m, &f->roster) {
         const char *url = text_url(&f->a, m->address, PORT_VAULT);
         const struct json *body = text_object(&f->a, "leader_api_addr", url, "leader_ca_cert",

@@ -247,6 +247,8 @@ int model_unseal(struct world *w, struct host *h)
         (raft ? h->disk_empty : !find_member(w, h, CERT_SERVER, false)))
         return ERR_UNAVAILABLE;
     if (raft && !h->files.vault_id) {
+        if (w->data.records[h->i].removing && w->leader && host_reaches(h, w->leader))
+            return ERR_CONFIG;
         if (!w->active || !host_reaches(h, w->active) ||
             !cert_is_valid(w->active->files.certs[CERT_SERVER], host_now_s(w, h)))
             return ERR_UNAVAILABLE;

@@ -15,6 +15,8 @@ static void fixed_seeds_pass_and_reach_every_step(void **state)
         sim_run(seed, &usual, &t);
     /* In this life, two learners know only each other after the voter has been replaced. */
     sim_run(851206997673, &usual, &t);
+    /* In this one, a server's vault is unsealed for the first time during its removal. */
+    sim_run(864605364193, &usual, &t);
     for (int step = STEP_END + 1; step < STEP_COUNT; step++)
         if (t.steps[step] < 5)
             fail_msg("step %d is hardly ever taken", step);
