@@ -17,8 +17,9 @@ static const struct rule marking[] = {{STEP_MARK_RECORD}, {STEP_DECIDE_AGAIN}, {
 static const struct rule removal[] = {
     {STEP_STEP_DOWN_VAULT, IF_SERVER, .unless = IF_RAFT},
     {STEP_PROMOTE_SUCCESSOR, IF_SUCCESSOR},
-    {STEP_REMOVE_VAULT_NODE, IF_VAULT_NODE},
+    /* In this order, no voter of etcd is left without its vault (see awaits_its_vault). */
     {STEP_REMOVE_MEMBER, IF_ETCD_MEMBER},
+    {STEP_REMOVE_VAULT_NODE, IF_VAULT_NODE},
     /* In this order, the machine cannot write its keys again. */
     {STEP_REVOKE},
     {STEP_RELEASE_KEYS},

@@ -81,6 +81,8 @@ static int confirm_admission(struct world *w, struct host *server, struct job *j
 
     if (r < 0 || (now->key == job->record.key && !now->removing))
         return r;
+    /* A subnet that was taken with these grants is not deleted, but expires with its lease. */
+    w->data.subnets[job->record.key] &= now->key == job->record.key;
     if (seat && !seat->voter)
         *seat = (struct seat){0};
     return (now->key == job->record.key && seat && seat->voter ? 0 : revoke_all(w, server, job))

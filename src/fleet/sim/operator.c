@@ -252,6 +252,8 @@ static bool mend(struct world *w, struct host *h, unsigned pass)
         set_disk_empty(w, h, false);
     else if ((joined || stage == STAGE_NONE) && !pick_server(w, NULL))
         return false;
+    else if (joined && !unknown && record->role == ROLE_SERVER && is_stranded(w, h))
+        remove_machine(w, h, 0); /* Its etcd still runs, and may be promoted at any moment. */
     else if (joined && (unknown || is_stranded(w, h)))
         leave_alone(w, h);
     else if (has_to_leave(w, h, pass))
