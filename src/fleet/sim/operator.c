@@ -245,6 +245,9 @@ static bool mend(struct world *w, struct host *h, unsigned pass)
     const bool joined = stage == STAGE_MEMBER || stage == STAGE_JOINING;
     const bool unknown =
         record->key != h->files.key && (record->key || h->files.listed || stage == STAGE_MEMBER);
+    /* It is removed before it leaves, because its etcd still runs and may be promoted. */
+    const bool stranded_server =
+        joined && !unknown && record->role == ROLE_SERVER && is_stranded(w, h);
 
     if (h->memory.command.id || h->memory.request.target || h->memory.removal.target)
         return false;
@@ -252,16 +255,14 @@ static bool mend(struct world *w, struct host *h, unsigned pass)
         set_disk_empty(w, h, false);
     else if ((joined || stage == STAGE_NONE) && !pick_server(w, NULL))
         return false;
-    else if (joined && !unknown && record->role == ROLE_SERVER && is_stranded(w, h))
-        remove_machine(w, h, 0); /* Its etcd still runs, and may be promoted at any moment. */
+    else if (stranded_server || (stage == STAGE_NONE && record->key && !record->removing))
+        remove_machine(w, h, 0);
     else if (joined && (unknown || is_stranded(w, h)))
         leave_alone(w, h);
     else if (has_to_leave(w, h, pass))
         leave(w, h, 0);
     else if (stage != STAGE_NONE && stage != STAGE_MEMBER)
         (void)type(w, h, stage == STAGE_JOINING && pass % 2 ? STAGE_MEMBER : stage, 0);
-    else if (stage == STAGE_NONE && record->key && !record->removing)
-        remove_machine(w, h, 0);
     else
         return !record->removing && !h->files.ca_key;
     return false;
