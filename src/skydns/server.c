@@ -194,18 +194,39 @@ static void on_kubernetes_state(void *ctx, const char *problem)
     report(s, BACKEND_KUBERNETES, problem);
 }
 
+static void on_invalid_object(const char *kind, const char *why)
+{
+    log_warn("kubernetes", "an object is ignored", LOG_STR("kind", kind), LOG_STR("error", why));
+}
+
 static int connect_kubernetes(struct server *s, struct err *e)
 {
-    const struct kube_client_conf conf = {&s->daemon.loop, s->flags, s->kube_tables,
-                                          on_kubernetes_state, s};
-    const int r = kube_client_new(&conf, &s->kube, e);
+    const struct flags *f = s->flags;
+    const struct kube_reflector_conf conf = {.loop = &s->daemon.loop,
+                                             .servers = f->kube_api,
+                                             .ca_file = f->kube_ca_cert,
+                                             .cert_file = f->kube_cert,
+                                             .key_file = f->kube_key,
+                                             .token_file = f->kube_token_file,
+                                             .user_agent = "stead-skydns/" STEAD_VERSION,
+                                             .on_state = on_kubernetes_state,
+                                             .ctx = s};
+    struct kube_collection collections[KUBE_KINDS];
 
-    if (s->kube)
-        s->handler.responder.kube = s->kube_tables;
-    else
+    if (!flags_name_kubernetes(f)) {
+        if (*f->kube_ca_cert || *f->kube_token_file || *f->kube_cert || *f->kube_key)
+            return err_say(e, ERR_USAGE, "the other -kube flags need -kube-api");
         report(s, BACKEND_KUBERNETES, NULL);
-    s->counters.has_kubernetes = s->kube != NULL;
-    return r;
+        return 0;
+    }
+    for (enum kube_kind kind = 0; kind < KUBE_KINDS; kind++) {
+        s->kube_feeds[kind] = (struct kube_feed){kind, &s->kube_tables[kind], on_invalid_object};
+        collections[kind] = kube_feed_collection(&s->kube_feeds[kind]);
+    }
+    s->handler.responder.kube = s->kube_tables;
+    s->counters.has_kubernetes = true;
+    const int r = kube_reflector_new(&conf, collections, KUBE_KINDS, &s->kube, e);
+    return r < 0 ? err_wrap(e, r, "kube-api") : 0;
 }
 
 /*
@@ -317,7 +338,7 @@ static void stop(void *ctx)
 
     s->stopping = true;
     handler_deinit(&s->handler);
-    kube_client_close(take_ptr(&s->kube));
+    kube_reflector_close(take_ptr(&s->kube));
     udp_free(s->sockets.udp);
     tcp_close(s->sockets.tcp);
     prefix_cache_close(take_ptr(&s->cache));

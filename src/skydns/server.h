@@ -8,7 +8,8 @@
 #include "etcd-client/cache/prefix_cache.h"
 #include "io/daemon.h"
 #include "io/server.h"
-#include "skydns/kube/kube_client.h"
+#include "kube/reflector.h"
+#include "skydns/kube/kube_table.h"
 #include "skydns/leases.h"
 #include "skydns/sockets.h"
 
@@ -17,12 +18,13 @@ enum backend { BACKEND_ETCD, BACKEND_KUBERNETES, BACKENDS };
 struct server {
     const struct flags *flags;
     struct io_daemon daemon;
-    char *directory;            /* "/skydns/" */
-    char *config_key;           /* "/skydns/config" */
-    struct buf config;          /* the value of that key that is in use */
-    struct prefix_cache *cache; /* NULL without etcd */
-    struct kube_client *kube;   /* NULL without Kubernetes */
+    char *directory;             /* "/skydns/" */
+    char *config_key;            /* "/skydns/config" */
+    struct buf config;           /* the value of that key that is in use */
+    struct prefix_cache *cache;  /* NULL without etcd */
+    struct kube_reflector *kube; /* NULL without Kubernetes */
     struct kube_table kube_tables[KUBE_KINDS];
+    struct kube_feed kube_feeds[KUBE_KINDS];
     /* What each backend of records has last reported: a problem, "" for none, or NULL. */
     char *states[BACKENDS];
     bool told_ready, stopping;

@@ -1,9 +1,9 @@
 /* The first line of the input is a list of the API server, and the rest is a watch. Both kinds get
  * them, and then the names that the corpus has are asked for. */
-#include "skydns/kube/kube_sync.h"
+#include "skydns/kube/kube_table.h"
 #include "skydns/respond/respond_testing.h"
 
-static void on_invalid(void *ctx, const char *why)
+static void on_invalid(const char *kind, const char *why)
 {
 }
 
@@ -31,7 +31,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct responder r;
 
     for (enum kube_kind kind = 0; kind < KUBE_KINDS; kind++) {
-        struct kube_sync s = {kind, &tables[kind], on_invalid};
+        struct kube_feed feed = {kind, &tables[kind], on_invalid};
+        struct kube_sync s = {kube_feed_collection(&feed)};
         if (reply(&s, list) == 0)
             (void)reply(&s, watch);
         kube_sync_deinit(&s);

@@ -3,6 +3,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+/* Kubernetes supports 150,000 pods. This has room for each in ten services, with two addresses. */
+#define ITEMS_MAX ((size_t)4 << 20)
+
+static const char *const paths[KUBE_KINDS] = {
+    [KUBE_SERVICES] = "/api/v1/services",
+    [KUBE_SLICES] = "/apis/discovery.k8s.io/v1/endpointslices",
+};
+
 struct slice kube_key(char out[static KUBE_KEY_MAX], const char *fmt, ...)
 {
     va_list args;
@@ -66,19 +74,13 @@ const struct kube_object *kube_table_get(const struct kube_table *t, const char 
     return find(t, namespace, name);
 }
 
-void kube_table_remove(struct kube_table *t, const char *namespace, const char *name)
+static void kube_table_remove(struct kube_table *t, const char *namespace, const char *name)
 {
     struct kube_object *o = find(t, namespace, name);
 
     if (o)
         set_rows(t, o, false);
     kube_object_free(o);
-}
-
-void kube_table_put(struct kube_table *t, struct kube_object *o)
-{
-    kube_table_remove(t, o->namespace, o->name);
-    set_rows(t, o, true);
 }
 
 void kube_table_deinit(struct kube_table *t)
@@ -89,4 +91,52 @@ void kube_table_deinit(struct kube_table *t)
     key_tree_deinit(&t->by_name);
     key_tree_deinit(&t->by_address);
     *t = (struct kube_table){0};
+}
+
+static int feed_put(void *store, const struct json *json, bool listing, struct err *e)
+{
+    struct kube_feed *feed = store;
+    struct kube_table *t = listing ? &feed->listing : feed->table;
+    struct kube_object *o;
+    struct err why = {0};
+
+    if (t->items > ITEMS_MAX)
+        return err_say(e, ERR_LIMIT, "more than %zu objects, ports and addresses", ITEMS_MAX);
+    if (kube_object_parse(feed->kind, json, &o, &why) < 0)
+        feed->on_invalid(strrchr(paths[feed->kind], '/') + 1, why.msg);
+    kube_table_remove(t, o->namespace, o->name);
+    if (o->name[0])
+        set_rows(t, o, true);
+    else
+        kube_object_free(o);
+    return 0;
+}
+
+static void feed_remove(void *store, const struct json *json)
+{
+    struct kube_feed *feed = store;
+    struct kube_object *o;
+
+    (void)kube_object_parse(feed->kind, json, &o, NULL); /* Its name is all that counts. */
+    kube_table_remove(feed->table, o->namespace, o->name);
+    kube_object_free(o);
+}
+
+static void feed_end_list(void *store, bool complete)
+{
+    struct kube_feed *feed = store;
+
+    kube_table_deinit(complete ? feed->table : &feed->listing);
+    if (!complete)
+        return;
+    *feed->table = feed->listing;
+    feed->listing = (struct kube_table){0};
+    feed->table->listed = true;
+}
+
+struct kube_collection kube_feed_collection(struct kube_feed *feed)
+{
+    static const struct kube_sync_ops ops = {feed_put, feed_remove, feed_end_list};
+
+    return (struct kube_collection){paths[feed->kind], &ops, feed};
 }

@@ -8,6 +8,7 @@
 #define SKYDNS_KUBE_TABLE_H
 
 #include "etcd-client/key_tree.h"
+#include "kube/sync.h"
 #include "skydns/kube/kube_object.h"
 
 /* The longest key has a namespace, a service, a hostname, an address and a name. */
@@ -28,12 +29,18 @@ struct kube_row {
 };
 
 void kube_table_deinit(struct kube_table *t);
-/* Takes the object, which replaces the one of its namespace and name. */
-void kube_table_put(struct kube_table *t, struct kube_object *o);
-void kube_table_remove(struct kube_table *t, const char *namespace, const char *name);
 /* Returns the object, or NULL. */
 const struct kube_object *kube_table_get(const struct kube_table *t, const char *namespace,
                                          const char *name);
+
+/* Fills a table from the API server. Zero it, and set all members but the last. */
+struct kube_feed {
+    enum kube_kind kind;
+    struct kube_table *table;
+    void (*on_invalid)(const char *kind, const char *why); /* An object is ignored. */
+    struct kube_table listing;
+};
+struct kube_collection kube_feed_collection(struct kube_feed *feed);
 
 struct kube_row kube_row_of(const struct key_entry *entry);
 /* Writes a key or the beginning of one, which must fit, and returns it. */

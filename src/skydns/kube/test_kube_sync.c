@@ -7,7 +7,6 @@
 
 #include <cmocka.h>
 
-#include "skydns/kube/kube_sync.h"
 #include "skydns/kube/kube_zone.h"
 #include "skydns/zone/scratch.h"
 
@@ -24,18 +23,21 @@
 
 static struct kube_table tables[KUBE_KINDS];
 static struct kube_sync syncs[KUBE_KINDS], *const services = &syncs[KUBE_SERVICES];
+static struct kube_feed feeds[KUBE_KINDS];
 static struct err e;
 static size_t invalid;
 
-static void on_invalid(void *ctx, const char *why)
+static void on_invalid(const char *kind, const char *why)
 {
     invalid++;
 }
 
 static int set_up(void **state)
 {
-    for (enum kube_kind kind = 0; kind < KUBE_KINDS; kind++)
-        syncs[kind] = (struct kube_sync){kind, &tables[kind], on_invalid};
+    for (enum kube_kind kind = 0; kind < KUBE_KINDS; kind++) {
+        feeds[kind] = (struct kube_feed){kind, &tables[kind], on_invalid};
+        syncs[kind] = (struct kube_sync){kube_feed_collection(&feeds[kind])};
+    }
     invalid = 0;
     return 0;
 }

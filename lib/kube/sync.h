@@ -1,31 +1,43 @@
 /*
- * kube_sync: keeps a table equal to the API server's objects of one kind, by the protocol of
+ * sync: keeps a store equal to a collection of the API server, by the protocol of
  * "Kubernetes API Concepts". The module is pure: its owner makes one request after the other.
  *
  *     a page of the list -> ... -> the last page -> a watch -> the next watch -> ...
  *
  * After any failure it lists again. A watch that merely went on could miss that the API server's
- * store has been restored from a backup. The table keeps its objects until a list is complete.
+ * etcd has been restored from a backup. The store keeps its objects until a list is complete.
  */
-#ifndef SKYDNS_KUBE_SYNC_H
-#define SKYDNS_KUBE_SYNC_H
+#ifndef KUBE_SYNC_H
+#define KUBE_SYNC_H
 
-#include "skydns/kube/kube_table.h"
+#include "wire/json/json.h"
 
 /* The server is asked to end each watch after this time, so a longer silence means it is gone. */
 #define KUBE_WATCH_S 60
 
-/* Zero it, and set the first group of members. */
-struct kube_sync {
-    enum kube_kind kind;
-    struct kube_table *table;
-    void (*on_invalid)(void *ctx, const char *why); /* An object is ignored. */
-    void *ctx;
+/* What a store does. store.h has one that suits most owners. The JSON lives only during a call. */
+struct kube_sync_ops {
+    /* Adds or replaces an object. With `listing` it is set aside until the list ends. A failure
+     * ends the request. */
+    int (*put)(void *store, const struct json *object, bool listing, struct err *e);
+    void (*remove)(void *store, const struct json *object);
+    /* What was set aside, which may be nothing, replaces all objects or else is discarded. */
+    void (*end_list)(void *store, bool complete);
+};
 
+struct kube_collection {
+    const char *path; /* such as "/api/v1/pods" or "/api/v1/pods?labelSelector=app%3Dweb" */
+    const struct kube_sync_ops *ops;
+    void *store;
+};
+
+/* Zero it, and set the collection. */
+struct kube_sync {
+    struct kube_collection collection;
+    bool changed; /* A complete list or an event sets it, and the owner may clear it. */
     bool watching;
-    char *version;   /* of the table, while watching */
+    char *version;   /* of the store, while watching */
     char *next_page; /* the token of a list that goes on, or NULL */
-    struct kube_table listing;
     int status;      /* of the response */
     struct buf text; /* what has arrived of a page, an event or an error */
 };

@@ -1,11 +1,10 @@
-#include "skydns/kube/kube_client.h"
+#include "kube/reflector.h"
 
 #include "base/backoff.h"
 #include "base/log.h"
 #include "http-client/http_client.h"
 #include "io/tls.h"
 #include "kube/api.h"
-#include "skydns/kube/kube_sync.h"
 #include "wire/http/http_url.h"
 
 #define TOKEN_MAX   8192              /* That of a service account has about 1,000 bytes. */
@@ -15,58 +14,63 @@
 #define STEADY_MS 10000
 
 static const struct backoff delays_ms = {100, 10000, 2, 50};
-static const char *const kind_names[KUBE_KINDS] = {"services", "endpointslices"};
 
 struct follower {
-    struct kube_client *client;
+    struct kube_reflector *reflector;
     struct kube_sync sync;
     uv_timer_t timer;
-    size_t server;     /* among the flags */
+    size_t server;     /* an index of conf.servers */
     uint64_t delay_ms; /* the last one, without jitter */
     uint64_t began_ms; /* of the request */
     bool current;
     struct err problem; /* The message is "" while there is none. */
 };
 
-struct kube_client {
-    struct kube_client_conf conf;
+struct kube_reflector {
+    struct kube_reflector_conf conf;
     struct tls_context *tls;
     struct http_client *http;
     struct rng rng;
-    struct follower followers[KUBE_KINDS];
     char *told;     /* the last problem, "" for none, or NULL before the first state */
     size_t closing; /* the timers and the HTTP client that have yet to close */
+    size_t n;
+    struct follower followers[];
 };
+
+static const char *unless_empty(const char *text)
+{
+    return text && *text ? text : NULL;
+}
 
 /* Makes the value of the header Authorization, which stays empty without a token file. */
 static int read_token(struct arena *a, const char *path, struct slice *ret, struct err *e)
 {
     struct slice token;
 
-    if (!*path)
+    if (!unless_empty(path))
         return 0;
     const int r = kube_read_credential(a, path, TOKEN_MAX, &token);
     if (r < 0)
-        return err_set(e, r, "kube-token-file: read '%s'", path);
+        return err_set(e, r, "read the token '%s'", path);
     bool valid = token.n > 0;
     for (size_t i = 0; i < token.n; i++)
         valid &= token.p[i] > ' ' && token.p[i] < 0x7f;
     if (!valid)
-        return err_say(e, ERR_CONFIG, "kube-token-file: expected one token in '%s'", path);
+        return err_say(e, ERR_CONFIG, "expected one token in '%s'", path);
     *ret = arena_fmt(a, "Bearer %.*s", SLICE_ARG(token));
-    return ret->p ? 0 : err_set(e, -ENOMEM, "kube-token-file");
+    return ret->p ? 0 : err_set(e, -ENOMEM, "read the token");
 }
 
 /*
  * Requests.
  */
 
-static void tell_state(struct kube_client *c)
+static void tell_state(struct kube_reflector *c)
 {
     const char *problem = NULL;
     bool current = true;
 
-    for (const struct follower *f = c->followers; f < c->followers + KUBE_KINDS; f++) {
+    for (const struct follower *f = c->followers; f < c->followers + c->n; f++) {
         current &= f->current;
         problem = problem ?: f->problem.msg[0] ? f->problem.msg : NULL;
     }
@@ -77,13 +81,33 @@ static void tell_state(struct kube_client *c)
     c->conf.on_state(c->conf.ctx, problem);
 }
 
+static void tell_change(struct follower *f)
+{
+    const struct kube_reflector *c = f->reflector;
+    const bool changed = f->sync.changed;
+
+    f->sync.changed = false;
+    if (changed && !c->closing && c->conf.on_change)
+        c->conf.on_change(c->conf.ctx);
+}
+
+/* Gives "pods" for "/api/v1/pods?labelSelector=a". */
+static struct slice resource_of(const char *path)
+{
+    const char *end = strchrnul(path, '?'), *start = end;
+
+    while (start > path && start[-1] != '/')
+        start--;
+    return slice_of(start, (size_t)(end - start));
+}
+
 static void request(uv_timer_t *timer);
 
 /* r is the outcome of a request that was a watch or a page. */
 static void go_on(struct follower *f, bool was_watch, int r, const struct err *e)
 {
-    struct kube_client *c = f->client;
-    char *const *servers = c->conf.flags->kube_api;
+    struct kube_reflector *c = f->reflector;
+    char *const *servers = c->conf.servers;
     const bool steady = was_watch && uv_now(c->conf.loop) - f->began_ms >= STEADY_MS;
     uint64_t wait_ms = 0;
 
@@ -93,16 +117,16 @@ static void go_on(struct follower *f, bool was_watch, int r, const struct err *e
         f->delay_ms = backoff_next(&delays_ms, f->delay_ms);
         wait_ms = backoff_jitter(&delays_ms, f->delay_ms, &c->rng);
     }
+    uv_timer_start(&f->timer, request, wait_ms, 0);
     if (r < 0)
         kube_sync_restart(&f->sync);
     if (r < 0 && r != -ESTALE) {
+        const struct slice resource = resource_of(f->sync.collection.path);
         f->current = false;
-        err_say(&f->problem, r, "%s of %s: %s", kind_names[f->sync.kind], servers[f->server],
-                e->msg);
+        err_say(&f->problem, r, "%.*s of %s: %s", SLICE_ARG(resource), servers[f->server], e->msg);
         f->server = servers[f->server + 1] ? f->server + 1 : 0;
         tell_state(c);
     }
-    uv_timer_start(&f->timer, request, wait_ms, 0);
 }
 
 static void on_head(struct http_call *call, const struct http1_answer *answer)
@@ -114,7 +138,7 @@ static void on_head(struct http_call *call, const struct http1_answer *answer)
         return;
     f->current = true;
     f->problem.msg[0] = 0;
-    tell_state(f->client);
+    tell_state(f->reflector);
 }
 
 static void on_piece(struct http_call *call, struct slice piece)
@@ -123,10 +147,11 @@ static void on_piece(struct http_call *call, struct slice piece)
     struct err e = {0};
     const int r = kube_sync_body(&f->sync, piece, &e);
 
-    if (r == 0)
-        return;
-    http_call_cancel(call);
-    go_on(f, f->sync.watching, r, &e);
+    if (r < 0) {
+        http_call_cancel(call);
+        go_on(f, f->sync.watching, r, &e);
+    }
+    tell_change(f);
 }
 
 static void on_done(struct http_call *call, int r, const char *why)
@@ -137,34 +162,33 @@ static void on_done(struct http_call *call, int r, const char *why)
 
     r = r < 0 ? err_say(&e, r, "%s", why) : kube_sync_end(&f->sync, &e);
     go_on(f, was_watch, r, &e);
+    tell_change(f);
 }
 
 static void request(uv_timer_t *timer)
 {
     struct follower *f = timer->data;
-    struct kube_client *c = f->client;
+    struct kube_reflector *c = f->reflector;
     __attribute__((cleanup(arena_deinit))) struct arena a = {.max = REQUEST_MAX};
     struct slice token = SLICE_EMPTY;
     struct err e = {0};
 
     if (c->tls && tls_context_stale(c->tls) && tls_context_reload(c->tls, &e) < 0)
         log_warn("kubernetes", "the previous certificates stay in use", LOG_STR("error", e.msg));
-    const int r = read_token(&a, c->conf.flags->kube_token_file, &token, &e);
+    const int r = read_token(&a, c->conf.token_file, &token, &e);
     if (r < 0) {
         go_on(f, false, r, &e);
         return;
     }
     cleanup_free char *target = kube_sync_request(&f->sync);
-    const char *url =
-        kube_url(&a, slice_str(c->conf.flags->kube_api[f->server]), slice_str(target));
+    const char *url = kube_url(&a, slice_str(c->conf.servers[f->server]), slice_str(target));
     assert(url);
     /* The server checks a connection's certificate at each request, so one that stayed open would
      * be refused once that has ended. */
-    const struct http_header headers[] = {
-        {SLICE_LIT("Connection"), SLICE_LIT("close")},
-        {SLICE_LIT("Accept"), SLICE_LIT("application/json")},
-        {SLICE_LIT("User-Agent"), SLICE_LIT("stead-skydns/" STEAD_VERSION)},
-        {SLICE_LIT("Authorization"), token}};
+    const struct http_header headers[] = {{SLICE_LIT("Connection"), SLICE_LIT("close")},
+                                          {SLICE_LIT("Accept"), SLICE_LIT("application/json")},
+                                          {SLICE_LIT("User-Agent"), slice_str(c->conf.user_agent)},
+                                          {SLICE_LIT("Authorization"), token}};
 
     f->began_ms = uv_now(c->conf.loop);
     http_client_ask(c->http, &(struct http_ask){.method = "GET",
@@ -182,61 +206,55 @@ static void request(uv_timer_t *timer)
  * Starting and stopping.
  */
 
-static void on_invalid(void *ctx, const char *why)
-{
-    const struct follower *f = ctx;
-
-    log_warn("kubernetes", "an object is ignored", LOG_STR("kind", kind_names[f->sync.kind]),
-             LOG_STR("error", why));
-}
-
 /* Gives whether any server has TLS. */
-static int check_flags(const struct flags *f, bool *ret_tls, struct err *e)
+static int check_conf(const struct kube_reflector_conf *conf, const struct tls_files *files,
+                      bool *ret_tls, struct err *e)
 {
-    const bool has_files = *f->kube_ca_cert || *f->kube_token_file || *f->kube_cert || *f->kube_key;
+    const bool has_files =
+        files->trusted_ca || files->cert || files->key || unless_empty(conf->token_file);
     __attribute__((cleanup(arena_deinit))) struct arena a = {.max = REQUEST_MAX};
     struct slice token = SLICE_EMPTY;
     struct http_url url;
 
-    if (!flags_name_kubernetes(f))
-        return has_files ? err_say(e, ERR_USAGE, "the other -kube flags need -kube-api") : 0;
-    for (char *const *server = f->kube_api; *server; server++) {
+    for (char *const *server = conf->servers; *server; server++) {
         if (http_url_parse(*server, &url) < 0 || strchr(*server, '?'))
-            return err_say(e, ERR_USAGE, "kube-api: expected a URL such as https://10.0.0.1:6443");
+            return err_say(e, ERR_USAGE, "expected a URL such as https://10.0.0.1:6443");
         if (!url.tls && has_files)
-            return err_say(e, ERR_USAGE, "kube-api: a token and certificates need https");
+            return err_say(e, ERR_USAGE, "a token and certificates need https");
         *ret_tls |= url.tls;
     }
-    if (!*f->kube_cert != !*f->kube_key)
-        return err_say(e, ERR_USAGE, "give both -kube-cert and -kube-key, or neither");
-    return read_token(&a, f->kube_token_file, &token, e);
+    if (!files->cert != !files->key)
+        return err_say(e, ERR_USAGE, "give both a certificate and its key, or neither");
+    return read_token(&a, conf->token_file, &token, e);
 }
 
-int kube_client_new(const struct kube_client_conf *conf, struct kube_client **ret, struct err *e)
+int kube_reflector_new(const struct kube_reflector_conf *conf,
+                       const struct kube_collection *collections, size_t n,
+                       struct kube_reflector **ret, struct err *e)
 {
-    const struct flags *flags = conf->flags;
-    const struct tls_files files = {.trusted_ca = *flags->kube_ca_cert ? flags->kube_ca_cert : NULL,
-                                    .cert = *flags->kube_cert ? flags->kube_cert : NULL,
-                                    .key = *flags->kube_key ? flags->kube_key : NULL,
+    const struct tls_files files = {.trusted_ca = unless_empty(conf->ca_file),
+                                    .cert = unless_empty(conf->cert_file),
+                                    .key = unless_empty(conf->key_file),
                                     .http1_only = true};
     struct tls_context *tls = NULL;
     bool needs_tls = false;
-    const int r = check_flags(flags, &needs_tls, e);
 
-    *ret = NULL;
-    if (r < 0 || !flags_name_kubernetes(flags))
+    assert(conf->servers[0] && conf->user_agent && conf->on_state);
+    const int r = check_conf(conf, &files, &needs_tls, e);
+    if (r < 0)
         return r;
     if (needs_tls && tls_client_context(&files, &tls, e) < 0)
-        return err_wrap(e, ERR_CONFIG, "certificates for -kube-api");
-    struct kube_client *c = *ret = xcalloc(1, sizeof *c);
+        return err_wrap(e, ERR_CONFIG, "certificates");
+    struct kube_reflector *c = *ret = xcalloc(1, sizeof *c + n * sizeof *c->followers);
+    c->n = n;
     c->conf = *conf;
     c->tls = tls;
     c->http = http_client_new(&(struct http_client_conf){.loop = conf->loop, .tls = tls});
     rng_seed_os(&c->rng);
-    for (enum kube_kind kind = 0; kind < KUBE_KINDS; kind++) {
-        struct follower *f = &c->followers[kind];
-        f->client = c;
-        f->sync = (struct kube_sync){kind, &conf->tables[kind], on_invalid, f};
+    for (size_t i = 0; i < n; i++) {
+        struct follower *f = &c->followers[i];
+        f->reflector = c;
+        f->sync.collection = collections[i];
         uv_timer_init(conf->loop, &f->timer);
         f->timer.data = f;
         uv_timer_start(&f->timer, request, 0, 0);
@@ -246,12 +264,10 @@ int kube_client_new(const struct kube_client_conf *conf, struct kube_client **re
 
 static void release(void *ctx)
 {
-    struct kube_client *c = ctx;
+    struct kube_reflector *c = ctx;
 
     if (--c->closing > 0)
         return;
-    for (size_t i = 0; i < KUBE_KINDS; i++)
-        kube_sync_deinit(&c->followers[i].sync);
     http_client_free(c->http);
     tls_context_free(c->tls);
     free(c->told);
@@ -260,15 +276,17 @@ static void release(void *ctx)
 
 static void on_timer_closed(uv_handle_t *timer)
 {
-    release(((struct follower *)timer->data)->client);
+    release(((struct follower *)timer->data)->reflector);
 }
 
-void kube_client_close(struct kube_client *c)
+void kube_reflector_close(struct kube_reflector *c)
 {
     if (!c)
         return;
-    c->closing = KUBE_KINDS + 1;
-    for (size_t i = 0; i < KUBE_KINDS; i++)
+    c->closing = c->n + 1;
+    for (size_t i = 0; i < c->n; i++) {
+        kube_sync_deinit(&c->followers[i].sync);
         uv_close((uv_handle_t *)&c->followers[i].timer, on_timer_closed);
+    }
     http_client_stop(c->http, release, c);
 }

@@ -1,28 +1,21 @@
-#include "skydns/kube/kube_sync.h"
+#include "kube/sync.h"
 
 #include "base/percent.h"
 #include "kube/api.h"
 
-/* A page is parsed in one turn of the loop. A usual slice has up to 100 endpoints and 40 KB. */
+/* A page is parsed in one turn of the loop. A usual pod or EndpointSlice has up to 40 KB. */
 #define PAGE_OBJECTS 50
 /* The API server stores no object of more than 1.5 MiB, and a page has room for all being so. */
 #define TEXT_MAX  ((size_t)128 << 20)
 #define TREE_MAX  (8 * TEXT_MAX)
 #define TEXT_KEPT ((size_t)256 << 10)
-/* Kubernetes supports 150,000 pods. This has room for each in ten services, with two addresses. */
-#define ITEMS_MAX ((size_t)4 << 20)
-
-static const char *const paths[KUBE_KINDS] = {
-    [KUBE_SERVICES] = "/api/v1/services",
-    [KUBE_SLICES] = "/apis/discovery.k8s.io/v1/endpointslices",
-};
 
 void kube_sync_restart(struct kube_sync *s)
 {
     s->watching = false;
     free(take_ptr(&s->version));
     free(take_ptr(&s->next_page));
-    kube_table_deinit(&s->listing);
+    s->collection.ops->end_list(s->collection.store, false);
     buf_deinit(&s->text);
 }
 
@@ -33,14 +26,17 @@ void kube_sync_deinit(struct kube_sync *s)
 
 char *kube_sync_request(struct kube_sync *s)
 {
+    const char *path = s->collection.path;
+    const char separator = strchr(path, '?') ? '&' : '?';
+
     buf_deinit(&s->text);
     buf_init(&s->text, TEXT_MAX);
     s->status = 0;
     if (s->watching)
         return xasprintf(
-            "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s",
-            paths[s->kind], KUBE_WATCH_S, s->version);
-    return xasprintf("%s?limit=%d%s%s", paths[s->kind], PAGE_OBJECTS,
+            "%s%cwatch=true&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s", path,
+            separator, KUBE_WATCH_S, s->version);
+    return xasprintf("%s%climit=%d%s%s", path, separator, PAGE_OBJECTS,
                      s->next_page ? "&continue=" : "", s->next_page ?: "");
 }
 
@@ -76,24 +72,6 @@ static int refusal(int64_t code, const struct json *status, struct err *e)
     return kube_status_error(e, code == 410 ? -ESTALE : -EPROTO, code, status);
 }
 
-static int put(struct kube_sync *s, struct kube_table *t, const struct json *json, struct err *e)
-{
-    struct kube_object *o;
-    struct err why = {0};
-
-    if (kube_object_parse(s->kind, json, &o, &why) < 0)
-        s->on_invalid(s->ctx, why.msg);
-    if (t->items > ITEMS_MAX) {
-        kube_object_free(o);
-        return err_say(e, ERR_LIMIT, "more than %zu objects, ports and addresses", ITEMS_MAX);
-    }
-    if (o->name[0])
-        kube_table_put(t, o);
-    else
-        kube_object_free(o);
-    return 0;
-}
-
 static int take_page(struct kube_sync *s, const struct json *page, struct err *e)
 {
     const struct json *items = json_get(page, "items");
@@ -102,13 +80,11 @@ static int take_page(struct kube_sync *s, const struct json *page, struct err *e
         return err_say(e, ERR_MALFORMED, "expected a list with items");
     int r = remember_version(s, page, e) ?: remember(page, "continue", &s->next_page, e);
     json_each (it, items)
-        r = r ?: put(s, &s->listing, it, e);
+        r = r ?: s->collection.ops->put(s->collection.store, it, true, e);
     if (r < 0 || s->next_page)
         return r;
-    kube_table_deinit(s->table);
-    *s->table = s->listing;
-    s->listing = (struct kube_table){0};
-    s->table->listed = s->watching = true;
+    s->collection.ops->end_list(s->collection.store, true);
+    s->changed = s->watching = true;
     return 0;
 }
 
@@ -122,14 +98,12 @@ static int take_event(struct kube_sync *s, const struct json *event, struct err 
     const int r = remember_version(s, object, e);
     if (r < 0 || slice_eq_str(type, "BOOKMARK"))
         return r;
+    s->changed = true;
     if (slice_eq_str(type, "ADDED") || slice_eq_str(type, "MODIFIED"))
-        return put(s, s->table, object, e);
+        return s->collection.ops->put(s->collection.store, object, false, e);
     if (!slice_eq_str(type, "DELETED"))
         return err_say(e, ERR_MALFORMED, "an event has an unknown type");
-    struct kube_object *o;
-    (void)kube_object_parse(s->kind, object, &o, NULL); /* Its name is all that counts. */
-    kube_table_remove(s->table, o->namespace, o->name);
-    kube_object_free(o);
+    s->collection.ops->remove(s->collection.store, object);
     return 0;
 }
 

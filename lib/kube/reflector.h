@@ -1,0 +1,40 @@
+/*
+ * reflector: lists and watches collections of Kubernetes' API on the event loop, as sync.h says.
+ *
+ * It never gives up. After a failure it waits for a growing time, and goes to the next server. The
+ * token and the certificates are read again for each request, because both are renewed in place.
+ */
+#ifndef KUBE_REFLECTOR_H
+#define KUBE_REFLECTOR_H
+
+#include <uv.h>
+
+#include "kube/sync.h"
+
+struct kube_reflector;
+
+/* The strings and the array of servers are borrowed until the reflector is closed. */
+struct kube_reflector_conf {
+    uv_loop_t *loop;
+    char *const *servers;                                    /* at least one URL, and then NULL */
+    const char *ca_file, *cert_file, *key_file, *token_file; /* Each may be NULL or "". */
+    const char *user_agent;
+    /* Says that all collections are being watched, with NULL, or else why not. Only changes are
+     * told. */
+    void (*on_state)(void *ctx, const char *problem);
+    /* Comes after a complete list, and after each batch of events. It may be NULL. */
+    void (*on_change)(void *ctx);
+    void *ctx;
+};
+
+/* The array of n collections is copied, and their paths and stores are borrowed. Callbacks come
+ * only from the loop. Returns 0, or what is wrong with the URLs or the files. */
+int kube_reflector_new(const struct kube_reflector_conf *conf,
+                       const struct kube_collection *collections, size_t n,
+                       struct kube_reflector **ret, struct err *e);
+/* Accepts NULL. It may be called from on_state and on_change, but not from a store's functions.
+ * Afterwards no callback comes and no store is touched. The reflector frees itself while the loop
+ * runs on. */
+void kube_reflector_close(struct kube_reflector *c);
+
+#endif
