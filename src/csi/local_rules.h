@@ -1,0 +1,37 @@
+/*
+ * local_rules: what the provisioner local.stead does about a claim or a PersistentVolume. Pure.
+ *
+ * A server creates a volume of Kubernetes' type `local`, which kubelet mounts by itself. Its node
+ * creates the directory once, and records that on the volume. If the directory is lost later, even
+ * with the whole disk, nobody creates it again and kubelet refuses to start the pod.
+ */
+#ifndef CSI_LOCAL_RULES_H
+#define CSI_LOCAL_RULES_H
+
+#include "wire/json/json.h"
+
+#define LOCAL_PROVISIONER "local.stead"
+#define LOCAL_NODE_LABEL  LOCAL_PROVISIONER "/node"
+#define LOCAL_CREATED     LOCAL_PROVISIONER "/created" /* This is an annotation. */
+
+enum local_action { LOCAL_KEEP, LOCAL_CREATE, LOCAL_DELETE };
+
+/* These give the text, a claim's class and a string of the metadata, or "" unless that is a name
+ * that is safe in a path, a URL and JSON. */
+struct slice local_name(struct slice text);
+struct slice local_claim_class(const struct json *claim);
+struct slice local_metadata(const struct json *object, const char *key);
+
+bool local_claim_is_pending(const struct json *claim);
+/* Gives the volume for a pending claim as JSON, the same on every server. Returns 0, or ERR_CONFIG
+ * if the claim or its class asks for more than a directory can do. */
+int local_volume_for(struct arena *a, const struct json *claim, const struct json *class,
+                     const char *data_dir, struct slice *ret, struct err *e);
+/* A warning about the claim as JSON. Its name depends on the message, so it is stored only once. */
+struct slice local_event_for(struct arena *a, const struct json *claim, const char *message,
+                             const char *time);
+/* What this node has to do with the directory DATA_DIR/NAME. */
+enum local_action local_volume_action(const struct json *volume, const char *node,
+                                      const char *data_dir);
+
+#endif

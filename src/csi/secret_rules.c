@@ -1,0 +1,126 @@
+#include "csi/secret_rules.h"
+
+#include <limits.h>
+
+#include "vault-client/vault_path.h"
+
+#define FROM_KUBELET   "csi.storage.k8s.io/"
+#define ATTRIBUTE_MAX  512                   /* An error has room for the path and its cause. */
+#define DURATION_MAX_S (100LL * 365 * 86400) /* Sums of times must not overflow. */
+
+bool secret_name_is_valid(struct slice name)
+{
+    return name.n && name.n <= NAME_MAX && !memchr(name.p, '/', name.n) &&
+           !memchr(name.p, 0, name.n) && !slice_eq_str(name, ".") &&
+           !slice_starts(name, SLICE_LIT(".."));
+}
+
+static const char *attribute(const Csi__PublishRequest *rq, const char *key, const char *otherwise)
+{
+    for (size_t i = 0; i < rq->n_attributes; i++)
+        if (strcmp(rq->attributes[i]->key, key) == 0)
+            return rq->attributes[i]->value;
+    return otherwise;
+}
+
+static int check_options(const Csi__PublishRequest *rq, struct err *e)
+{
+    for (size_t i = 0; i < rq->n_attributes; i++) {
+        const Csi__Pair *it = rq->attributes[i];
+        if (slice_starts(slice_str(it->key), SLICE_LIT(FROM_KUBELET)))
+            continue;
+        if (strcmp(it->key, "path") != 0 && strcmp(it->key, "role") != 0)
+            return err_say(e, ERR_CONFIG,
+                           "volumeAttributes: unknown key '%.64s'; expected path or role", it->key);
+        if (!*it->value || strlen(it->value) > ATTRIBUTE_MAX)
+            return err_say(e, ERR_CONFIG, "volumeAttributes: %s must have 1 to %d bytes", it->key,
+                           ATTRIBUTE_MAX);
+    }
+    if (rq->n_secrets)
+        return err_say(e, ERR_CONFIG,
+                       "nodePublishSecretRef is not supported: the pod's service account logs in");
+    if (rq->capability && rq->capability->mount && *rq->capability->mount->fs_type)
+        return err_say(e, ERR_CONFIG, "fsType is not supported: the volume is always a tmpfs");
+    return 0;
+}
+
+int secret_request_parse(struct arena *a, const Csi__PublishRequest *rq, struct json **ret,
+                         struct err *e)
+{
+    const struct slice text = slice_str(attribute(rq, FROM_KUBELET "serviceAccount.tokens", ""));
+    const char *path =
+        vault_path_clean(a, slice_trim(slice_str(attribute(rq, "path", "")), " \r\n"));
+    struct json *tokens;
+
+    if (check_options(rq, e) < 0)
+        return ERR_CONFIG;
+    if (!*path)
+        return err_say(e, ERR_CONFIG, "volumeAttributes: path must name a secret");
+    if (json_parse(a, text, &tokens, NULL) < 0)
+        tokens = NULL;
+    const struct slice jwt = json_get_str(json_get(tokens, "vault"), "token");
+    if (!jwt.n || memchr(jwt.p, 0, jwt.n))
+        return err_say(e, ERR_CONFIG,
+                       "kubelet sent no token: the CSIDriver " SECRET_DRIVER
+                       " needs tokenRequests with the audience vault");
+    *ret = json_obj(a);
+    json_set_cstr(*ret, "target", json_cstr(a, rq->target));
+    json_set_cstr(*ret, "path", json_cstr(a, path));
+    json_set_cstr(*ret, "role", json_cstr(a, attribute(rq, "role", "pods")));
+    json_set_cstr(*ret, "jwt", json_str(a, jwt));
+    json_set_cstr(*ret, "pod",
+                  json_fmt(a, "%s/%s", attribute(rq, FROM_KUBELET "pod.namespace", ""),
+                           attribute(rq, FROM_KUBELET "pod.name", "")));
+    return 0;
+}
+
+int secret_files(struct arena *a, const struct json *data, struct json **ret, struct err *e)
+{
+    size_t bytes = 0;
+
+    if (!data || data->kind != JSON_OBJ || !data->n)
+        return err_say(e, ERR_CONFIG, "the secret has no keys");
+    if (data->n > SECRET_KEYS_MAX)
+        return err_say(e, ERR_LIMIT, "the secret has more than %d keys", SECRET_KEYS_MAX);
+    *ret = json_obj(a);
+    json_each (it, data) {
+        if (!secret_name_is_valid(it->key))
+            return err_say(e, ERR_CONFIG,
+                           "a key of the secret is not a file name: it has a '/', "
+                           "begins with '..', or is '.', empty or too long");
+        const struct slice content = it->kind == JSON_STR ? it->text : json_text(a, it);
+        json_set(*ret, slice_str(arena_dup(a, it->key.p, it->key.n)), json_str(a, content));
+        bytes += content.n;
+    }
+    if (bytes > SECRET_BYTES_MAX || arena_failed(a))
+        return err_say(e, ERR_LIMIT, "the secret is larger than %d MiB", SECRET_BYTES_MAX >> 20);
+    return 0;
+}
+
+static int64_t to_ms(int64_t duration_s)
+{
+    return duration_s < 0 ? 0 : MIN(duration_s, DURATION_MAX_S) * 1000;
+}
+
+struct lease lease_begin(int64_t now_ms, int64_t duration_s, bool renewable)
+{
+    const int64_t ttl_ms = to_ms(duration_s);
+
+    return (struct lease){ttl_ms, ttl_ms ? now_ms + ttl_ms : LEASE_NEVER, !renewable};
+}
+
+void lease_extend(struct lease *l, int64_t now_ms, int64_t duration_s)
+{
+    l->end_ms = now_ms + to_ms(duration_s);
+    l->final = to_ms(duration_s) < l->ttl_ms;
+}
+
+int64_t lease_due_ms(const struct lease *l)
+{
+    return l->ttl_ms ? l->end_ms - l->ttl_ms / 2 : LEASE_NEVER;
+}
+
+bool lease_needs_replacing(const struct lease *l, int64_t now_ms, bool outage)
+{
+    return now_ms - (outage ? l->ttl_ms / 4 : 0) >= lease_due_ms(l);
+}

@@ -1,0 +1,41 @@
+/*
+ * secret_rules: what a volume of vault may ask for and hold, and when its leases need work. Pure.
+ *
+ * Times are those of the monotonic clock, which lasts as long as the state in memory does.
+ */
+#ifndef CSI_SECRET_RULES_H
+#define CSI_SECRET_RULES_H
+
+#include "csi.pb-c.h"
+#include "wire/json/json.h"
+
+#define SECRET_DRIVER    "vault.stead"
+#define SECRET_BYTES_MAX (1 << 20) /* Kubernetes allows its own Secrets as much. */
+#define SECRET_KEYS_MAX  1024      /* Each file takes a page of the node's memory. */
+#define LEASE_NEVER      INT64_MAX
+
+/* Whether it can name a file. Names that begin with ".." are reserved for the atomic swap. */
+bool secret_name_is_valid(struct slice name);
+/* Gives an object with target, path, role, jwt and pod. Returns 0 or ERR_CONFIG. */
+int secret_request_parse(struct arena *a, const Csi__PublishRequest *rq, struct json **ret,
+                         struct err *e);
+/* Gives an object with the content of each file, from the data of a secret. A value that is not a
+ * string becomes JSON, and each key is followed by a NUL. Returns 0, ERR_CONFIG or ERR_LIMIT. */
+int secret_files(struct arena *a, const struct json *data, struct json **ret, struct err *e);
+
+/* The lifetime of a token or of a dynamic secret. */
+struct lease {
+    int64_t ttl_ms; /* The duration that was first granted. With 0 the lease never expires. */
+    int64_t end_ms;
+    bool final; /* No renewal can extend it. */
+};
+
+struct lease lease_begin(int64_t now_ms, int64_t duration_s, bool renewable);
+/* A renewal that grants less than the first duration has reached the maximum lifetime. */
+void lease_extend(struct lease *l, int64_t now_ms, int64_t duration_s);
+/* When half of its duration is left, a lease is renewed or else replaced. It may be LEASE_NEVER. */
+int64_t lease_due_ms(const struct lease *l);
+/* Whether to replace it, after an attempt to renew it. A short outage of vault is no reason. */
+bool lease_needs_replacing(const struct lease *l, int64_t now_ms, bool outage);
+
+#endif

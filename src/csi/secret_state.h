@@ -1,0 +1,39 @@
+/*
+ * secret_state: all that is known of a volume of vault, in STATE_DIR/volumes/ID.
+ *
+ * The loop writes the file `request`, and the volume's task writes `logins`. Both are JSON, which
+ * the next release has to read after an upgrade. Functions return 0 or a negative code.
+ */
+#ifndef CSI_SECRET_STATE_H
+#define CSI_SECRET_STATE_H
+
+#include "csi/secret_rules.h"
+
+#define SECRET_STATE_VOLUMES "/volumes"
+#define LOGINS_MAX           8 /* Three overlap at most, unless vault fails to revoke them. */
+
+/* A token and the secret that it has read. vault revokes the secret when the token ends. */
+struct login {
+    const char *token;
+    const char *lease_id; /* It is "" for a static secret. */
+    struct lease token_lease, secret_lease;
+};
+
+struct secret_state {
+    const char *dir, *target, *path, *role, *jwt, *pod;
+    struct login logins[LOGINS_MAX];
+    int n_logins;
+    int current;     /* The login whose secret is in the files, or -1. */
+    int64_t read_ms; /* When a static secret is read again, or LEASE_NEVER. */
+};
+
+/* Stores a result of secret_request_parse. */
+int secret_state_put_request(const char *state_dir, const char *id, struct arena *a,
+                             const struct json *request, struct err *e);
+/* Texts lie in the arena. They are "" if the volume has no request. */
+int secret_state_load(const char *state_dir, const char *id, struct arena *a,
+                      struct secret_state *ret, struct err *e);
+int secret_state_save(const struct secret_state *s, struct err *e);
+int secret_state_remove(const char *state_dir, const char *id);
+
+#endif

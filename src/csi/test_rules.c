@@ -1,0 +1,130 @@
+#include "csi/local_rules.h"
+#include "csi/secret_rules.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+static struct arena arena;
+
+/* Parses JSON with single quotes, after replacing the first `from` with `to`. */
+static struct json *edited(const char *text, const char *from, const char *to)
+{
+    const char *at = strstr(text, from) ?: text;
+    cleanup_free char *copy = xasprintf("%.*s%s%s", (int)(at - text), text, to, at + strlen(from));
+    struct json *value;
+
+    for (char *quote; (quote = strchr(copy, '\''));)
+        *quote = '"';
+    assert_int_equal(json_parse(&arena, arena_fmt(&arena, "%s", copy), &value, NULL), 0);
+    return value;
+}
+
+static void lease_is_replaced_with_half_of_its_duration_left(void **state)
+{
+    struct lease l = lease_begin(1000, 8, true);
+
+    assert_int_equal(lease_due_ms(&l), 5000);
+    lease_extend(&l, 5000, 8);
+    assert_false(l.final);
+    lease_extend(&l, 9000, 6);
+    assert_true(l.final);
+    assert_false(lease_needs_replacing(&l, 10999, false));
+    assert_true(lease_needs_replacing(&l, 11000, false));
+    assert_false(lease_needs_replacing(&l, 12999, true));
+    assert_true(lease_needs_replacing(&l, 13000, true));
+}
+
+static void endless_lease_is_not_replaced(void **state)
+{
+    const struct lease endless = lease_begin(1, 0, true), huge = lease_begin(1, INT64_MAX, false);
+
+    assert_false(lease_needs_replacing(&endless, INT32_MAX, false));
+    assert_false(lease_needs_replacing(&huge, INT32_MAX, true));
+}
+
+static void keys_must_be_file_names(void **state)
+{
+    static const char *const bad[] = {"", ".", "..", "..data", "a/b", "a\\u0000b"};
+    struct json *files;
+
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++)
+        assert_int_equal(secret_files(&arena, edited("{'K':1}", "K", bad[i]), &files, NULL),
+                         ERR_CONFIG);
+    assert_int_equal(secret_files(&arena, edited("{}", "", ""), &files, NULL), ERR_CONFIG);
+    assert_int_equal(secret_files(&arena, edited("{'.env':[1]}", "", ""), &files, NULL), 0);
+    assert_true(slice_eq_str(json_get_str(files, ".env"), "[1]"));
+}
+
+static void node_deletes_only_its_own_released_volume(void **state)
+{
+    static const char volume[] =
+        "{'status':{'phase':'Released'},'metadata':{'annotations':{"
+        "'pv.kubernetes.io/provisioned-by':'local.stead'},'labels':{'local.stead/node':'n'},"
+        "'name':'v'},'spec':{'local':{'path':'/d/v'},'persistentVolumeReclaimPolicy':'Delete'}}";
+    static const struct {
+        const char *from, *to;
+        enum local_action action;
+    } cases[] = {
+        {"", "", LOCAL_DELETE},
+        {"Delete", "Retain", LOCAL_KEEP},
+        {"'n'", "'other'", LOCAL_KEEP},
+        {"'local.stead'", "'other'", LOCAL_KEEP},
+        {"/d/v", "/d/w", LOCAL_KEEP},
+        {"v'},'spec':{'local':{'path':'/d/v", "'},'spec':{'local':{'path':'/d/", LOCAL_KEEP},
+        {"v'},'spec':{'local':{'path':'/d/v", "..'},'spec':{'local':{'path':'/d/..", LOCAL_KEEP},
+        {"Released", "Bound", LOCAL_CREATE},
+        {"Released'},'metadata':{'annotations':{",
+         "Bound'},'metadata':{'annotations':{'local.stead/created':'true',", LOCAL_KEEP},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++)
+        assert_int_equal(local_volume_action(edited(volume, cases[i].from, cases[i].to), "n", "/d"),
+                         cases[i].action);
+}
+
+static void claim_is_refused_with_its_cause(void **state)
+{
+    static const char claim_and_class[] =
+        "[{'metadata':{'uid':'u','annotations':{'volume.kubernetes.io/selected-node':'n'}},"
+        "'spec':{'accessModes':['ReadWriteOnce'],'X':0}},{'provisioner':'local.stead','Y':0}]";
+    static const struct {
+        const char *from, *to, *cause;
+    } cases[] = {
+        {"Once", "OncePod", ""},
+        {"'X':0", "'selector':{}", ""},
+        {"Once", "Many", "ReadWriteMany"},
+        {"'X':0", "'volumeMode':'Block'", "Block"},
+        {"'X':0", "'dataSourceRef':{'name':'a'}", "dataSourceRef"},
+        {"'X':0", "'volumeAttributesClassName':'a'", "volumeAttributesClassName"},
+        {"'Y':0", "'parameters':{'a':'b'}", "parameters"},
+        {"local.stead", "other", "no StorageClass"},
+        {"selected-node", "other", "WaitForFirstConsumer"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct json *both = edited(claim_and_class, cases[i].from, cases[i].to);
+        struct slice volume;
+        struct err e = {0};
+        assert_int_equal(local_volume_for(&arena, both->first, both->last, "/d", &volume, &e),
+                         *cases[i].cause ? ERR_CONFIG : 0);
+        assert_non_null(strstr(e.msg, cases[i].cause));
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(lease_is_replaced_with_half_of_its_duration_left),
+        cmocka_unit_test(endless_lease_is_not_replaced),
+        cmocka_unit_test(keys_must_be_file_names),
+        cmocka_unit_test(node_deletes_only_its_own_released_volume),
+        cmocka_unit_test(claim_is_refused_with_its_cause),
+    };
+
+    arena_init(&arena, 1 << 20);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    arena_deinit(&arena);
+    return failed;
+}
