@@ -34,6 +34,8 @@ configure_file(input: '../src/flannel/mk-docker-opts.sh', output: 'mk-docker-opt
   install_dir: libexec, install_mode: 'rwxr-xr-x')
 executable('announce', '../src/announce/main.c', dependencies: dep_announce, include_directories: inc,
   install: true, install_dir: libexec)
+executable('stead-csi', '../src/csi/main.c', '../lib/base/zero_free.c', dependencies: dep_csi, include_directories: inc,
+  install: true, install_dir: libexec)
 executable('stead-plan', '../src/plan/main.c', dependencies: dep_plan, include_directories: inc,
   install: true, install_dir: libexec)
 executable('stead-fleet', fleet_sources, dependencies: dep_fleet, include_directories: inc,

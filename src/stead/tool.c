@@ -37,6 +37,7 @@ const struct tool tools[] = {
     {"etcdutl", "offline work on its files"},
     {"vault", "the secrets server and its command line"},
     {"kubectl", "your kubectl, for the fleet's Kubernetes", "stead-fleet", .is_command = true},
+    {"csi", "volumes for Kubernetes, from vault and on local disks", "stead-csi"},
     {"rkt", "pods of verified images, without a daemon"},
     {"confd", "configuration files from their keys and secrets"},
     {"consul-template", "files from secrets and keys, and the program that reads them"},
