@@ -1,6 +1,7 @@
 # What a machine needs to run the programs as services: units, their users, and settings to begin with.
 units = get_option('prefix') / 'lib/systemd/system'
-foreach name : ['etcd', 'vault', 'backup', 'locksmithd', 'confd', 'consul-template', 'vulcand', 'skydns', 'flanneld', 'fleet', 'update', 'csi',
+foreach name : ['etcd', 'vault', 'backup', 'locksmithd', 'confd', 'consul-template', 'vulcand', 'skydns', 'flanneld', 'fleet', 'update',
+                'csi', 'kubernetes@',
                 'apply@', 'probe', 'config', 'remote@', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubelet', 'kube-proxy']
   configure_file(input: 'stead-' + name + '.service.in', output: 'stead-' + name + '.service',
     configuration: {'libexec': get_option('prefix') / libexec,
@@ -14,6 +15,9 @@ foreach name : ['etcd', 'vault']
 endforeach
 configure_file(input: 'fleet-reboots.conf.in', output: 'fleet-reboots.conf', configuration: {'libexec': get_option('prefix') / libexec},
   install: true, install_dir: units / 'stead-locksmithd.service.d')
+foreach name : ['flanneld', 'skydns']
+  install_data('fleet-kubernetes.conf', install_dir: units / 'stead-' + name + '.service.d')
+endforeach
 install_data('stead-backup.timer', 'stead-apply@.timer', install_dir: units)
 foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead-vulcand', 'stead-fleet', 'stead-kubernetes']
   install_data(name + '.sysusers', rename: name + '.conf', install_dir: get_option('prefix') / 'lib/sysusers.d')

@@ -157,7 +157,7 @@ int fleet_load_member(struct fleet *f, enum role role, struct err *e)
     return err_say(e, ERR_CONFIG, "this machine is a worker: type this on a server (%s)", servers);
 }
 
-static int make_dir(const char *path, mode_t mode, struct err *e)
+int fleet_make_dir(const char *path, mode_t mode, struct err *e)
 {
     int r = file_make_dirs(AT_FDCWD, path, mode);
 
@@ -192,7 +192,7 @@ int fleet_save_roster(struct fleet *f, struct err *e)
     int r = 0;
 
     if (f->stage == STAGE_NONE)
-        r = make_dir(STATE_DIR, 0700, e) ?: make_dir(PKI_DIR, 0755, e);
+        r = fleet_make_dir(STATE_DIR, 0700, e) ?: fleet_make_dir(PKI_DIR, 0755, e);
     r = r ?: fleet_write_file(f, CA_FILE, f->roster.settings.ca, 0644, NULL, e);
     if (r == 0 && settings_have_kubernetes(&f->roster.settings))
         r = fleet_write_file(f, KUBE_CA_FILE, f->roster.settings.kubernetes.ca, 0644, NULL, e);

@@ -68,6 +68,8 @@ int fleet_write_file(struct fleet *f, const char *path, const char *text, mode_t
 /* The same with an owner and a group, which the file has from the moment that it appears. */
 int fleet_write_owned(struct fleet *f, const char *path, const char *text, mode_t mode, uid_t uid,
                       gid_t gid, struct err *e);
+/* Makes a directory and its missing parents. One that exists is no error. */
+int fleet_make_dir(const char *path, mode_t mode, struct err *e);
 /* Removes a file. One that does not exist is no error. */
 int fleet_remove_file(const char *path, struct err *e);
 

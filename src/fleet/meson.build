@@ -1,6 +1,14 @@
 # Sources of stead-fleet; the program itself is made in bin/.
 fleet_deps = [dep_cli, dep_dns, dep_etcd_client, dep_kube, dep_tar, dep_tpm, dep_zlib, dep_secretbox, dep_sodium, dep_systemd]
-lib_fleet = static_library('fleet_core',
+kube_objects = []
+foreach name : ['addons', 'base', 'metrics_server', 'pod_security', 'storage', 'vault']
+  kube_objects += custom_target(input: 'kubernetes/objects' / name + '.yaml', output: 'kube_objects_' + name + '.c', capture: true,
+    command: [embed, 'kube_objects_' + name, '@INPUT@'])
+endforeach
+kms_pb = custom_target(input: 'kubernetes/kms.proto', output: ['kms.pb-c.c', 'kms.pb-c.h'],
+  command: [protoc_c, '--c_out=@OUTDIR@', '-I', '@CURRENT_SOURCE_DIR@/kubernetes', '@INPUT@'])
+lib_kms_pb = static_library('kms_pb', kms_pb, c_args: ['-w'], include_directories: inc, dependencies: dep_protobuf_c)
+lib_fleet = static_library('fleet_core', kube_objects,
   'agent/reconcile.c',
   'agent/routes.c',
   'agent/routes_move.c',
@@ -36,6 +44,7 @@ lib_fleet = static_library('fleet_core',
   'core/address.c',
   'core/cluster.c',
   'core/identity.c',
+  'core/kube_rules.c',
   'core/lifecycle.c',
   'core/merge.c',
   'core/names.c',
@@ -55,8 +64,14 @@ lib_fleet = static_library('fleet_core',
   'firewall/rules.c',
   'firewall/ufw.c',
   'fleet.c',
+  'kubernetes/drain.c',
   'kubernetes/kubernetes.c',
   'kubernetes/kubernetes_api.c',
+  'kubernetes/kubernetes_files.c',
+  'kubernetes/kubernetes_nodes.c',
+  'kubernetes/kubernetes_objects.c',
+  'kubernetes/programs.c',
+  'kubernetes/secrets.c',
   'machine/converge.c',
   'machine/found.c',
   'machine/guard.c',
@@ -129,12 +144,13 @@ lib_fleet = static_library('fleet_core',
   'update/slot.c',
   'update/updater.c',
   include_directories: inc, dependencies: fleet_deps)
-dep_fleet = declare_dependency(link_with: [lib_fleet, lib_runner, lib_web], dependencies: fleet_deps)
+dep_fleet = declare_dependency(link_with: [lib_fleet, lib_kms_pb, lib_runner, lib_web], dependencies: fleet_deps)
 fleet_sources = files(
   'agent/agent.c',
   'agent/agent_attest.c',
   'agent/agent_check.c',
   'agent/agent_http.c',
+  'agent/agent_kms.c',
   'agent/agent_metrics.c',
   'agent/agent_webhook.c',
   'cmd/cmd_backup.c',
@@ -146,6 +162,9 @@ fleet_sources = files(
   'cmd/cmd_init.c',
   'cmd/cmd_join.c',
   'cmd/cmd_join_ssh.c',
+  'cmd/cmd_kubernetes.c',
+  'cmd/cmd_kubernetes_database.c',
+  'cmd/cmd_kubernetes_node.c',
   'cmd/cmd_leave.c',
   'cmd/cmd_move.c',
   'cmd/cmd_permit_reboot.c',
@@ -179,6 +198,7 @@ fleet_sources = files(
   'trust/policy_file.c',
 )
 fleet_sources += custom_target(input: 'ssh/ssh_host.sh', output: 'ssh_host_sh.c', capture: true, command: [embed, 'fleet_ssh_host_sh', '@INPUT@'])
+fleet_sources += kms_pb[1]
 ui_files = files('ui/api.js', 'ui/etcd.js', 'ui/index.html', 'ui/key.js', 'ui/keys.js', 'ui/live.js', 'ui/machine.js', 'ui/main.js',
   'ui/overview.js', 'ui/plot.js')
 fleet_sources += custom_target(input: ui_files + web_files, output: 'ui_files.c', capture: true,
@@ -191,6 +211,7 @@ foreach name, dir : {
   'facts': 'status',
   'firewall': 'firewall',
   'keys': 'config',
+  'kube_rules': 'core',
   'merge': 'core',
   'network': 'core',
   'ownership': 'rights',

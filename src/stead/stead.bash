@@ -21,7 +21,7 @@ _stead() {
     done
     case $COMP_CWORD:$tool:${COMP_WORDS[COMP_CWORD - 1]}:$current in
     1:*) words='init join firewall status doctor repair move token leave remove unseal config
-        upgrade rotate-ca trust update backup restore ready
+        upgrade kubernetes rotate-ca trust update backup restore ready
         up demo etcd etcdctl etcdutl vault rkt confd consul-template locksmithctl locksmithd skydns vulcand vctl flanneld
         login logout logs kubectl csi announce check drill apply bake felt plan approve --help --version' ;;
     *:up:--log-level:*) words='debug info warn error' ;;
@@ -40,9 +40,10 @@ _stead() {
     *:config:--role:*) words='server worker' ;;
     *:config:*:-*) words=$(_stead_flags "$current" config "${command[@]:0:1}") ;;
     *:config:[gs]et:* | *:config:unset:*) words=$(stead config list --keys 2>/dev/null | cut -d' ' -f1) ;;
+    2:kubernetes:*) words='enable upgrade database drain' ;;
     2:trust:*) words='learn admit sign check apply machines' ;;
     2:update:*) words='build disk install keep start stop status' ;;
-    *:plan:*:-* | *:trust:*:-* | *:update:*:-*) words=$(_stead_flags "$current" "$tool" "${command[@]:0:1}") ;;
+    *:plan:*:-* | *:trust:*:-* | *:kubernetes:*:-* | *:update:*:-*) words=$(_stead_flags "$current" "$tool" "${command[@]:0:1}") ;;
     *:etcdctl:*:-*) words=$(_stead_flags "$current" etcdctl "${command[@]:0:2}") ;;
     *:join:*:-*) words="--ssh $(_stead_flags "$current" join; _stead_flags "$current" join --ssh)" ;;
     *:-*) words=$(_stead_flags "$current" "$tool") ;;

@@ -21,6 +21,7 @@ const struct tool fleet_commands[] = {
     {"unseal", "unseal vault on all servers"},
     {"config", "change a setting on all machines, one after the other"},
     {"upgrade", "restart the services of one machine after the other"},
+    {"kubernetes", "add Kubernetes to the fleet, or upgrade it"},
     {"rotate-ca", "replace the certificate authority"},
     {"trust", "admit machines by their TPM and by what they have booted"},
     {"update", "make releases of the operating system, and roll them out"},

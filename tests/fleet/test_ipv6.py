@@ -32,7 +32,7 @@ def test_what_cannot_work_is_refused_before_any_change(site):
     for command, reason in [
         ("stead init --pod-network 10.8.0.0/16", "needs an IPv6 network"),
         ("stead init --pod-network 10.8.0.0/16,fd01::/48", "eth0 needs both"),
-        ("stead init --kubernetes /opt", "needs an IPv4 --address"),
+        ("stead init --kubernetes /opt --pod-network fd00:10:96::/48", "overlaps the network of Kubernetes"),
         (site.fleet.join_line["worker"] + " --address 10.0.0.3", "have IPv6 addresses"),
     ]:
         assert reason in refusal(site.b, command)

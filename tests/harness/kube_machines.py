@@ -5,61 +5,21 @@ import pathlib
 import shutil
 from typing import Iterator
 
+import pytest
+
+from harness.api import ROOT
 from harness.kubelet import beside
 from harness.lan import lacks
-from harness.machines import Machine
+from harness.machines import Machine, Machines
 from harness.node import CGROUPS, remove_cgroup
 
-# kubelet writes these settings of the whole host where they differ. They are read-only in a machine, and a plain file covers each.
-# A machine may have no controllers of cgroups, and has no /dev/kmsg. The disk is the host's, so its free space must not matter.
-SETUP = """
-cat >/root/cover <<'END'
-for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \\
-    kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
-    path=/proc/sys/${setting%=*}
-    [ ! -w $path ]
-    echo ${setting#*=} >/run/${path##*/}
-    mount --bind /run/${path##*/} $path
-done
-ln -s null /dev/kmsg
-END
-printf '%s\\n' [Unit] Before=stead-kubelet.service [Service] Type=oneshot RemainAfterExit=yes 'ExecStart=sh -e /root/cover' \\
-    [Install] RequiredBy=stead-kubelet.service >/etc/systemd/system/cover.service
-systemctl enable --now cover
-echo KUBE_PROXY_ARGUMENTS=--oom-score-adj=0 --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 \\
-    --conntrack-tcp-timeout-close-wait=0 >/etc/stead/kubernetes.env
-cat >/etc/stead/kubelet.yaml <<END
-cgroupsPerQOS: false
-enforceNodeAllocatable: []
-singleProcessOOMKill: true
-failSwapOn: false
-oomScoreAdj: 0
-imageGCHighThresholdPercent: 100
-evictionHard: {memory.available: 1Mi}
-END
+IMAGE = """
 cd /root
 mkdir -p image/bin image/www
 cp "$(command -v busybox)" image/bin/
 ln -s busybox image/bin/sh
 stead rkt image build --format=oci --name=example.com/web --version=1.0 --output=web.tar image /bin/sh
 stead rkt fetch --insecure-options=image oci:web.tar
-"""
-# kubelet gives every container a CPU weight. Where the host has that controller in version 1, rkt alone gets to see it. Only the
-# host's own root has the file release_agent.
-WITH_VERSION_1 = """
-cat >/root/cri <<END
-mount -t tmpfs -o mode=755 none /sys/fs/cgroup
-cd /sys/fs/cgroup
-mkdir cpu unified
-mount -t cgroup2 none unified
-mount -t cgroup -o cpu none cpu
-[ ! -e cpu/release_agent ]
-exec $(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/rkt-cri.service)
-END
-mkdir /etc/systemd/system/rkt-cri.service.d
-printf '%s\\n' [Service] ExecStart= 'ExecStart=unshare --mount --propagation=slave sh -e /root/cri' \\
-    >/etc/systemd/system/rkt-cri.service.d/cgroups.conf
-systemctl daemon-reload
 """
 
 
@@ -81,16 +41,17 @@ def own_cpu_cgroup() -> Iterator[pathlib.Path | None]:
         remove_cgroup(group)
 
 
-def install(machine: Machine, directory: str, *programs: str | pathlib.Path) -> None:
+def install(machine: Machine, directory: str | pathlib.Path, *programs: str | pathlib.Path) -> None:
     target = machine.root / directory
-    target.mkdir(mode=0o755)
+    target.mkdir(mode=0o755, parents=True)
     for path in programs:
         shutil.copy(path, target)
 
 
 def prepare(machine: Machine, version_1: pathlib.Path | None) -> None:
     """It lasts through reboots, and includes the image example.com/web:1.0. version_1 is what own_cpu_cgroup has given."""
-    machine.sh(SETUP + (WITH_VERSION_1 if version_1 else ""))
+    machine.run("bash", "-s", "version-1" if version_1 else "", stdin=(ROOT / "src/stead/demo/kubelet.sh").read_text())
+    machine.sh(IMAGE)
 
 
 def host_lacks(apiserver: str) -> str:
@@ -99,3 +60,17 @@ def host_lacks(apiserver: str) -> str:
     if missing := [str(name) for name in needed if not shutil.which(name)]:
         return f"needs {', '.join(missing)}"
     return lacks("vxlan") or ("" if os.path.isdir("/proc/sys/net/bridge") else "kube-proxy needs the kernel module br_netfilter")
+
+
+@contextlib.contextmanager
+def booted(apiserver: str, *names: str, prefix: str = "10.0.0.") -> Iterator[list[Machine]]:
+    """New machines that are prepared, but lack Kubernetes' programs. It skips the test if the host cannot run those."""
+    if reason := host_lacks(apiserver):
+        pytest.skip(reason)
+    with own_cpu_cgroup() as version_1, Machines() as network:
+        machines = network.boot_all(*names, prefix=prefix)
+        if not version_1 and "cpu" not in machines[0].sh("cat /sys/fs/cgroup/cgroup.controllers").split():
+            pytest.skip("the machines get no cpu controller of cgroups")
+        for machine in machines:
+            prepare(machine, version_1)
+        yield machines

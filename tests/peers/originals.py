@@ -29,6 +29,7 @@ FROM_CONDA = ", or put micromamba on the PATH so that ./dev test peers installs 
 PROGRAMS = {
     "PEER_VAULT": "HashiCorp's vault" + FROM_CONDA,
     "PEER_KUBE_APISERVER": "kube-apiserver" + FROM_CONDA,
+    "PEER_KUBE_APISERVER_1_33": "kube-apiserver 1.33.4" + FROM_CONDA,
     "PEER_KUBECTL": "kubectl" + FROM_CONDA,
     "PEER_CONTAINERD": "containerd 1.6, with its shim beside it (Debian's package is containerd)",
     "PEER_CRITEST": "critest of cri-tools 1.34",

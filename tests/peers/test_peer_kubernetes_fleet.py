@@ -5,9 +5,8 @@ import shutil
 import pytest
 
 from harness.fleet import Fleet, refusal
-from harness.kube_machines import host_lacks, install, own_cpu_cgroup, prepare
+from harness.kube_machines import booted, install
 from harness.kubelet import beside, container
-from harness.machines import Machines
 from harness.monitored import issue_scraper
 from originals import original
 
@@ -21,17 +20,10 @@ def machines():
     """The server has the programs in /opt/kubernetes, and the worker has its two in /opt/node."""
     apiserver, kubectl = original("PEER_KUBE_APISERVER"), original("PEER_KUBECTL")
     programs = beside(apiserver)
-    if reason := host_lacks(apiserver):
-        pytest.skip(reason)
-    with own_cpu_cgroup() as version_1, Machines() as network:
-        server, worker = network.boot_all("a", "w")
-        if not version_1 and "cpu" not in server.sh("cat /sys/fs/cgroup/cgroup.controllers").split():
-            pytest.skip("the machines get no cpu controller of cgroups")
+    with booted(apiserver, "a", "w") as (server, worker):
         install(server, "opt/kubernetes", apiserver, kubectl, *programs.values())
         install(worker, "opt/node", programs["kubelet"], programs["kube-proxy"])
         server.sh("ln -s /opt/kubernetes/kubectl /usr/local/bin/")
-        for machine in server, worker:
-            prepare(machine, version_1)
         yield server, worker
 
 
@@ -121,9 +113,10 @@ def test_a_setting_reaches_each_kubelet(cluster):
 def test_the_agents_pass_on_the_metrics_of_kubernetes(cluster):
     server, _, fleet = cluster
     scraper = issue_scraper(fleet, server)
-    prefixes = {"rkt-cri": "rkt_cri_", "kube-apiserver": "apiserver_request_total", "kubelet": "kubelet_", "kube-proxy": "kubeproxy_"}
+    prefixes = {"rkt-cri": "rkt_cri_", "kube-apiserver": "apiserver_request_total", "kubelet": "kubelet_", "kube-proxy": "kubeproxy_",
+                "kube-scheduler": "scheduler_", "kube-controller-manager": "workqueue_", "csi": "csi_"}
     groups = [group for group in json.loads(server.sh("stead status --prometheus")) if group["labels"]["job"] in prefixes]
-    assert len(groups) == 6
+    assert len(groups) == 11
     for group in groups:
         page = server.sh(f"curl -sSk --fail-with-body {scraper} https://{group['targets'][0]}{group['labels']['__metrics_path__']}")
         assert prefixes[group["labels"]["job"]] in page
@@ -138,7 +131,8 @@ def test_doctor_names_a_network_that_takes_the_place_of_the_fleets(cluster):
 def test_a_worker_is_its_own_node_and_nothing_else(cluster):
     _, worker, _ = cluster
     assert status(worker, "kubelet", f"{API}/api/v1/nodes/w") == 200
-    for identity in "kubelet", "kube-proxy", "kube-skydns":
+    assert status(worker, "kubelet-server", f"{API}/api") == 401
+    for identity in "kubelet", "kube-proxy", "kube-skydns", "kube-flannel", "kube-csi":
         assert status(worker, identity, f"{API}/api/v1/secrets") == 403
         assert status(worker, identity, f"{API}/api/v1/nodes/a", "-X DELETE") == 403
     csr = worker.sh("openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /root/key.pem "
@@ -148,13 +142,14 @@ def test_a_worker_is_its_own_node_and_nothing_else(cluster):
         (worker.root / "root/request").write_text(json.dumps(dict(csrs={identity: csr})))
         return status(worker, "machine", "https://10.0.0.1:2390/v1/sign", "-d @/root/request", ca="ca")
 
-    for identity in "kube-admin", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-etcd":
+    for identity in "kube-admin", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-etcd", "kube-exec", "kube-provisioner":
         assert sign(identity) == 403
     assert sign("kubelet") == 200
     cert = json.loads(worker.sh("cat /root/body"))["certs"]["kubelet"]
     assert worker.sh("openssl x509 -noout -subject -nameopt RFC2253 -ext subjectAltName", stdin=cert).split() == [
         "subject=CN=system:node:w,O=system:nodes", "X509v3", "Subject", "Alternative", "Name:", "IP", "Address:10.0.0.2"]
-    assert status(worker, "machine", "https://10.0.0.1:2390/v1/account-key", "-d {}", ca="ca") == 403
+    for path in "account-key", "kubernetes/transit", "kubernetes/run":
+        assert status(worker, "machine", f"https://10.0.0.1:2390/v1/{path}", "-d {}", ca="ca") == 403
 
 
 def test_the_certificates_of_kubernetes_and_of_the_fleet_are_no_good_to_each_other(cluster):
@@ -175,9 +170,9 @@ def test_the_certificates_of_kubernetes_and_of_the_fleet_are_no_good_to_each_oth
 
 def test_kubelet_serves_its_renewed_certificate(cluster):
     server, _, _ = cluster
-    server.sh(f"rm {PKI}/kubelet.pem")
+    server.sh(f"rm {PKI}/kubelet-server.pem")
     served = "openssl s_client -connect 10.0.0.1:10250 </dev/null 2>/dev/null | openssl x509"
-    server.until(f'new=$(openssl x509 -in {PKI}/kubelet.pem); [ "$({served})" = "$new" ]')
+    server.until(f'new=$(openssl x509 -in {PKI}/kubelet-server.pem); [ "$({served})" = "$new" ]')
 
 
 def test_a_program_that_runs_but_does_not_serve_is_not_healthy(cluster):
@@ -215,14 +210,14 @@ def test_a_restore_brings_the_cluster_back_on_another_machine(cluster):
     server.sh(f"setpriv --reuid=1234 --regid=1234 --clear-groups env -C /home/ada HOME=/home/ada {server.sh('stead login')} -",
               stdin=fleet.root_token)
     assert "person:" in server.sh("kubectl get clusterrolebindings -o wide")
-    server.sh("kubectl create configmap kept --from-literal=word=hello; cp $(stead backup) /root/backup")
+    server.sh("kubectl create secret generic kept --from-literal=word=hello; cp $(stead backup) /root/backup")
     token = server.sh("kubectl create token default")
     shutil.copy(server.root / "root/backup", blank.root / "root")
     server.poweroff()
     install(blank, "opt/all", *(server.root / "opt/kubernetes").iterdir())
     blank.sh("stead restore --kubernetes /opt/all /root/backup", stdin="\n".join(fleet.keys) + "\n")
     assert blank.sh("/opt/all/kubectl get nodes --no-headers").split()[:2] == ["w", "Ready"]
-    assert blank.sh("/opt/all/kubectl get configmap kept -o jsonpath={.data.word}") == "hello"
+    assert blank.sh("/opt/all/kubectl get secret kept -o jsonpath={.data.word} | base64 -d") == "hello"
     assert "person:" not in blank.sh("/opt/all/kubectl get clusterrolebindings -o wide")
     whoami = f"/opt/all/kubectl --kubeconfig=/dev/null -s {API} --certificate-authority={PKI}/kube-ca.pem --token={token} auth whoami"
     assert "system:serviceaccount:default:default" in blank.sh(whoami)

@@ -18,6 +18,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
 #include "fleet/core/identity.h"
+#include "fleet/core/kube_rules.h"
 #include "fleet/network/listeners.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/usage_file.h"
@@ -252,6 +253,9 @@ static int run_agent(struct fleet *unused, const void *options, char **args, str
     r = r ?: start_proxy(&agent, &agent.vault, PORT_VAULT_PROXY, e);
     if (r == 0 && settings_have_kubernetes(&agent.view.roster.settings))
         r = start_proxy(&agent, &agent.kubernetes, PORT_KUBE_PROXY, e);
+    if (r == 0 && agent.view.self.role == ROLE_SERVER &&
+        kube_has_addon(&agent.view.roster.settings, ADDON_ENCRYPTION))
+        r = agent_start_kms(&agent, e);
     r = r ?: pool_start(&agent.loop, 1, &agent.rounds, e);
     if (r < 0)
         return r;

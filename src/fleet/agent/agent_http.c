@@ -24,19 +24,13 @@
  * the connections of the one before. They are used no longer than a single task may use them. */
 #define REUSE_NS (2 * NS_PER_S)
 
-static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,
-                                          [QUEUE_MEMBERS] = 3,
-                                          [QUEUE_REPORTS] = 2,
-                                          [QUEUE_OPERATOR] = 1,
-                                          [QUEUE_TPM] = 1,
-                                          [QUEUE_PODS] = 1,
-                                          [QUEUE_LOGS] = 2,
-                                          [QUEUE_LOGINS] = 2,
-                                          [QUEUE_PEOPLE_QUICK] = 4,
-                                          [QUEUE_PEOPLE_STATUS] = 2,
-                                          [QUEUE_PEOPLE_RELAYS] = 48,
-                                          [QUEUE_PEOPLE_ACCESS] = 2,
-                                          [QUEUE_PEOPLE_CHANGES] = 4,
+static const size_t threads_of[QUEUES] = {[QUEUE_STRANGERS] = 1,     [QUEUE_MEMBERS] = 3,
+                                          [QUEUE_REPORTS] = 2,       [QUEUE_OPERATOR] = 1,
+                                          [QUEUE_TPM] = 1,           [QUEUE_PODS] = 1,
+                                          [QUEUE_LOGS] = 2,          [QUEUE_PROGRAMS] = 2,
+                                          [QUEUE_LOGINS] = 2,        [QUEUE_PEOPLE_QUICK] = 4,
+                                          [QUEUE_PEOPLE_STATUS] = 2, [QUEUE_PEOPLE_RELAYS] = 48,
+                                          [QUEUE_PEOPLE_ACCESS] = 2, [QUEUE_PEOPLE_CHANGES] = 4,
                                           [QUEUE_PEOPLE_BACKUPS] = 4};
 
 struct connections {
@@ -133,7 +127,7 @@ static enum pool_next run(struct pool_job *work)
         job->result = job->spare && f->stage == STAGE_MEMBER ? serve_in_rush(job) : serve(job);
     /* Strangers must not fill the log. Admissions and removals are logged where they are made. */
     if (job->result == 0 && job->route->queue != QUEUE_REPORTS && job->route->queue != QUEUE_PODS &&
-        job->route->queue != QUEUE_LOGS && job->request.caller)
+        job->route->queue < QUEUE_LOGS && job->request.caller)
         log_info("agent", "served a request", LOG_STR("path", job->route->path),
                  LOG_STR("machine", job->request.caller->name), LOG_STR("from", job->address));
     return POOL_DONE;

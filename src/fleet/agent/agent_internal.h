@@ -83,6 +83,8 @@ bool agent_is_refused(const struct agent *agent);
 void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *check);
 /* Begins a server's periodic checks for the webhook, which run only while that is set. */
 void agent_start_webhook(struct agent *agent);
+/* Serves this server's kube-apiserver on KMS_SOCKET. Returns 0, or why it cannot listen. */
+int agent_start_kms(struct agent *agent, struct err *e);
 /* Gives idle threads and free memory back to the system. It is called between rounds. */
 void agent_release_memory(struct agent *agent);
 http_handler agent_handle;

@@ -10,6 +10,7 @@
 #include "fleet/config/store.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/round.h"
+#include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/guard.h"
 #include "fleet/machine/vulcand.h"
@@ -111,6 +112,11 @@ static int refresh_roster(struct round *round, struct err *e)
     if (r < 0)
         (void)fetch_roster(f, &(struct err){0});
     return move_guard(f, e) ?: r;
+}
+
+int reconcile_roster(struct fleet *f, struct err *e)
+{
+    return refresh_roster(&(struct round){f}, e);
 }
 
 static int check_etcd(struct round *round, struct err *e)
@@ -227,6 +233,16 @@ static int expire_logins(struct round *round, struct err *e)
     return logins_reconcile(round->f, e);
 }
 
+static int publish_dns(struct round *round, struct err *e)
+{
+    return kubernetes_publish_dns(round->f, e);
+}
+
+static int uncordon(struct round *round, struct err *e)
+{
+    return drain_end_if_due(round->f, e);
+}
+
 static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_UNSEAL] = unseal,
     [STEP_FOLLOW_CAS] = follow_cas,
@@ -244,6 +260,8 @@ static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_NARROW_RIGHTS] = narrow_rights,
     [STEP_COPY_SECRETS] = copy_secrets,
     [STEP_EXPIRE_LOGINS] = expire_logins,
+    [STEP_PUBLISH_DNS] = publish_dns,
+    [STEP_UNCORDON] = uncordon,
 };
 
 static unsigned conditions_of(const struct round *round)

@@ -12,5 +12,7 @@ int reconcile(struct fleet *f, bool *ret_confirmed, struct err *e);
  * round does both unless the fleet requires attestation, because it must not wait for a TPM. */
 int reconcile_certificates(struct fleet *f, struct err *e);
 int reconcile_unseal(struct fleet *f, struct err *e);
+/* Replaces the roster by the current one, as a round does. */
+int reconcile_roster(struct fleet *f, struct err *e);
 
 #endif

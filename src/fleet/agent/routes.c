@@ -10,12 +10,15 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/config/trial.h"
 #include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/programs.h"
+#include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/vulcand.h"
 #include "fleet/monitor/webhook.h"
 #include "fleet/pki/ca.h"
 #include "fleet/remote/logs.h"
 #include "fleet/remote/requests.h"
+#include "fleet/remote/run.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/status/pods.h"
 #include "fleet/status/probe_pod.h"
@@ -183,6 +186,10 @@ static int join(struct fleet *f, const struct request *rq, struct json **ret, st
                 ?: role_parse(text_member(rq->a, rq->body, "role"), &m.role, e);
 
     r = r ?: check_proof(f, rq, &m, e) ?: worker_rights_check_join(f, &m, rq->body, e);
+    if (r == 0 && f->roster.settings.kubernetes.addons &&
+        !json_get_bool(rq->body, JOIN_KNOWS_ADDONS, false))
+        return err_say(e, ERR_CONFIG,
+                       "the fleet's Kubernetes needs a newer release of stead on this machine");
     if (r == 0)
         r = dry_run ? membership_check_new(f, &m, e)
                     : check_certificate(rq, &m, e) ?: membership_admit(f, &m, rq->cert, e);
@@ -235,11 +242,17 @@ static int shares(struct fleet *f, const struct request *rq, struct json **ret, 
 
 static int account_key(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
-    const char *key;
-    const int r = kubernetes_account_key(f, &key, e);
+    return secrets_get_keys(f, ret, e);
+}
 
-    json_set_cstr(*ret, "key", json_fmt(rq->a, "%s", key));
-    return r;
+static int transit(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return secrets_transit(f, rq->body, ret, e);
+}
+
+static int program(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return programs_serve(f, rq->body, ret, e);
 }
 
 static int seal_key(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
@@ -336,6 +349,11 @@ static const struct route routes[] = {
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},
+    {TRANSIT_ROUTE, transit, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true, .attested = true},
+    {PROGRAMS_ROUTE, program, CALLER_MACHINE, QUEUE_PROGRAMS, .servers_only = true},
+    {NODE_RUN_ROUTE, run_serve_node, CALLER_SERVER, QUEUE_OPERATOR},
+    {NODE_OUTPUT_ROUTE, run_serve_output, CALLER_SERVER, QUEUE_LOGS},
     {"/v1/seal-key", seal_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},
     {"/v1/unseal/proof", unseal_proof, CALLER_SERVER, QUEUE_TPM, .servers_only = true},

@@ -18,7 +18,8 @@ enum queue {
     QUEUE_OPERATOR,
     QUEUE_TPM,
     QUEUE_PODS,
-    QUEUE_LOGS, /* This queue and the later ones serve people, and end while they are idle. */
+    QUEUE_LOGS, /* This queue and the later ones end while they are idle. */
+    QUEUE_PROGRAMS,
     QUEUE_LOGINS,
     QUEUE_PEOPLE_QUICK,
     QUEUE_PEOPLE_STATUS,

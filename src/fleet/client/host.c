@@ -76,7 +76,7 @@ int host_describe(struct fleet *f, const char *name, const char *address, const 
 
 struct interface {
     char name[IFNAMSIZ];
-    bool dual_stack;
+    struct ip other; /* Its last address of the other family. Temporary ones come first. */
 };
 
 /* An IPv4 address may have a label such as eth0:1 in place of its interface's name. */
@@ -102,11 +102,23 @@ static int find_interface(const char *address, struct interface *ret, struct err
     }
     for (const struct ifaddrs *i = all; i; i = i->ifa_next) {
         const struct ip ip = ip_from_sockaddr(i->ifa_addr);
-        ret->dual_stack |= ip.family != wanted.family && address_is_reachable(&ip) &&
-                           slice_eq_str(interface_name(i), ret->name);
+        if (ip.family != wanted.family && address_is_reachable(&ip) &&
+            slice_eq_str(interface_name(i), ret->name))
+            ret->other = ip;
     }
     freeifaddrs(all);
     return *ret->name ? 0 : err_say(e, ERR_CONFIG, "no interface of this machine has %s", address);
+}
+
+const char *host_other_address(struct fleet *f)
+{
+    struct interface interface;
+    char text[IP_TEXT];
+
+    if (find_interface(f->self.address, &interface, &(struct err){0}) < 0 ||
+        !interface.other.family)
+        return "";
+    return text_fmt(&f->a, "%s", ip_text(&interface.other, text));
 }
 
 int host_check_address(const char *address, struct err *e)
@@ -151,7 +163,7 @@ int host_check_pod_network(struct fleet *f, const char *address, struct err *e)
         !pod_network_of(pods, AF_INET6).ip.family)
         return 0;
     const int r = find_interface(address, &interface, e);
-    if (r == 0 && pod_network_of(pods, AF_INET).ip.family && !interface.dual_stack)
+    if (r == 0 && pod_network_of(pods, AF_INET).ip.family && !interface.other.family)
         return err_say(e, ERR_CONFIG,
                        "the pods' networks are %s, so %s needs both an IPv4 and an IPv6 address",
                        pods, interface.name);

@@ -15,6 +15,8 @@ int host_describe(struct fleet *f, const char *name, const char *address, const 
 /* Gives such an address in canonical form, and checks that this machine has it. */
 int host_choose_address(struct fleet *f, const char *address, const char *towards, const char **ret,
                         struct err *e);
+/* Returns an address of the other family on the interface of f->self.address, or "". */
+const char *host_other_address(struct fleet *f);
 /* Checks that one of this machine's interfaces has the address. */
 int host_check_address(const char *address, struct err *e);
 /* Checks that the interface with that address has one of each family of the pods'

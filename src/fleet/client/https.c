@@ -24,7 +24,7 @@ static int start(struct fleet *f, const struct https_request *rq, struct tls_con
         .host = text_host_port(&f->a, rq->host, rq->port),
         .method = rq->method,
         .target = rq->path,
-        .type = "application/json",
+        .type = rq->type ?: "application/json",
         .extra = {SLICE_LIT("X-Vault-Token"), slice_str(rq->vault_token)},
         .body = rq->body ? json_text(&f->a, rq->body) : SLICE_EMPTY,
         .response_max = rq->response_max ?: RESPONSE_MAX,

@@ -15,6 +15,7 @@ struct https_request {
     bool cleartext; /* No TLS, for a server on loopback that is in no fleet yet. */
     const char *method, *path;
     const struct json *body; /* may be NULL */
+    const char *type;        /* of the body; NULL means JSON */
     const char *vault_token; /* may be NULL */
     unsigned timeout_ms;
     size_t response_max;   /* bytes; 0 means RESPONSE_MAX */

@@ -5,6 +5,8 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/core/identity.h"
 #include "fleet/cluster/grants.h"
+#include "fleet/core/kube_rules.h"
+#include "fleet/kubernetes/secrets.h"
 
 #define DESCRIPTION "made by stead init"
 
@@ -17,6 +19,9 @@ static const char server_policy[] =
     "/certs/*\" { capabilities = [\"create\", \"update\", \"delete\", \"list\"] }\n"
     "path \"sys/policies/acl/stead-machine-*\" { capabilities = [\"create\", \"update\", "
     "\"delete\"] }\n"
+    "path \"" VAULT_TRANSIT "/encrypt/" TRANSIT_KEY "\" { capabilities = [\"update\"] }\n"
+    "path \"" VAULT_TRANSIT "/decrypt/" TRANSIT_KEY "\" { capabilities = [\"update\"] }\n"
+    "path \"auth/kubernetes/config\" { capabilities = [\"create\", \"update\"] }\n"
     "path \"sys/step-down\" { capabilities = [\"update\", \"sudo\"] }\n"
     "path \"sys/storage/raft/*\" { capabilities = [\"read\", \"update\", \"sudo\"] }\n";
 
@@ -32,7 +37,21 @@ static const char machines_policy[] = READ_SECRETS("shared");
 static const struct mount {
     const char *path, *type;
     bool auth;
-} mounts[] = {{VAULT_PKI "/", "pki"}, {VAULT_STORE "/", "kv"}, {"stead/", "cert", true}};
+    const char *addon; /* If set, only a Kubernetes with this addon needs it. */
+} mounts[] = {
+    {VAULT_PKI "/", "pki"},
+    {VAULT_STORE "/", "kv"},
+    {"stead/", "cert", true},
+    {VAULT_TRANSIT "/", "transit", false, ADDON_ENCRYPTION},
+    {"kubernetes/", "kubernetes", true, ADDON_VAULT},
+};
+
+/* A restore leaves the addons' mounts as the backup has them. */
+static bool is_needed(const struct fleet *f, const struct mount *m)
+{
+    return !m->addon ||
+           (f->stage != STAGE_RESTORING && kube_has_addon(&f->roster.settings, m->addon));
+}
 
 int access_set_up_etcd(struct fleet *f, struct err *e)
 {
@@ -48,15 +67,18 @@ static const struct json *find_mount(const struct json *response, const char *pa
     return json_get(json_get(response, "data"), path);
 }
 
-int access_check_mounts(const struct json *engines, const struct json *methods, struct err *e)
+int access_check_mounts(const struct fleet *f, const struct json *engines,
+                        const struct json *methods, struct err *e)
 {
     for (const struct mount *m = mounts; m < mounts + ARRAY_LEN(mounts); m++) {
         const struct json *found = find_mount(m->auth ? methods : engines, m->path);
-        if (found && !slice_eq_str(json_get_str(found, "description"), DESCRIPTION))
+        if (found && is_needed(f, m) &&
+            !slice_eq_str(json_get_str(found, "description"), DESCRIPTION))
             return err_say(e, ERR_CONFIG,
                            "vault has a mount %s%s, and the fleet needs that path: move it with "
-                           "'stead vault %s move'",
-                           m->auth ? "auth/" : "", m->path, m->auth ? "auth" : "secrets");
+                           "'stead vault %s move'%s%s",
+                           m->auth ? "auth/" : "", m->path, m->auth ? "auth" : "secrets",
+                           m->addon ? ", or disable the addon " : "", m->addon ?: "");
     }
     return 0;
 }
@@ -67,9 +89,9 @@ static int add_mounts(struct fleet *f, struct err *e)
     int r = vault_call(f, "GET", "sys/mounts", NULL, &engines, e);
 
     r = r ?: vault_call(f, "GET", "sys/auth", NULL, &methods, e);
-    r = r ?: access_check_mounts(engines, methods, e);
+    r = r ?: access_check_mounts(f, engines, methods, e);
     for (const struct mount *m = mounts; r == 0 && m < mounts + ARRAY_LEN(mounts); m++)
-        if (!find_mount(m->auth ? methods : engines, m->path))
+        if (is_needed(f, m) && !find_mount(m->auth ? methods : engines, m->path))
             r = vault_call(f, "POST",
                            text_fmt(&f->a, "sys/%s/%.*s", m->auth ? "auth" : "mounts",
                                     (int)strlen(m->path) - 1, m->path),
@@ -90,9 +112,10 @@ int access_add_pki_role(struct fleet *f, const struct identity *id, const char *
     const char *flag = id->serves ? "true" : "false";
     const struct json *role = text_object(
         &f->a, "allow_any_name", "true", "enforce_hostnames", "false", "use_csr_common_name",
-        "false", "use_csr_sans", "false", "allow_ip_sans", flag, "server_flag", flag, "key_type",
-        "any", "key_usage", "DigitalSignature", "organization", id->organization ?: "", "no_store",
-        "true", "max_ttl", text_fmt(&f->a, "%" PRId64 "s", YEAR_S), "not_before_duration",
+        "false", "use_csr_sans", "false", "allow_ip_sans", flag, "server_flag", flag, "client_flag",
+        id->serves && id->yearly ? "false" : "true", "key_type", "any", "key_usage",
+        "DigitalSignature", "organization", id->organization ?: "", "no_store", "true", "max_ttl",
+        text_fmt(&f->a, "%" PRId64 "s", YEAR_S), "not_before_duration",
         text_fmt(&f->a, "%" PRId64 "s", backdate_s), NULL);
 
     return vault_call(f, "POST", text_fmt(&f->a, VAULT_PKI "/roles/%s", name), role, NULL, e);
@@ -114,6 +137,8 @@ int access_set_up_vault(struct fleet *f, struct err *e)
     int r = add_mounts(f, e) ?: add_pki_role(f, identity_find("agent"), e) ?: add_pki_role(f, identity_find("client"), e);
 
     r = r ?: put_policy(f, "stead-server", server_policy, e) ?: grants_add_policies(f, e);
+    if (r == 0 && f->stage != STAGE_RESTORING)
+        r = secrets_set_up_vault(f, e);
     r = r ?: vault_call(f, "GET", "sys/policies/acl/stead-machines", NULL, NULL, e);
     return r == ERR_NOT_FOUND ? put_policy(f, "stead-machines", machines_policy, e) : r;
 }

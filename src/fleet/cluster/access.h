@@ -21,7 +21,8 @@ struct identity;
 int access_add_pki_role(struct fleet *f, const struct identity *id, const char *name,
                         int64_t backdate_s, struct err *e);
 /* Checks the responses of sys/mounts and sys/auth for such a mount. */
-int access_check_mounts(const struct json *engines, const struct json *methods, struct err *e);
+int access_check_mounts(const struct fleet *f, const struct json *engines,
+                        const struct json *methods, struct err *e);
 
 /* Makes a user in etcd for each of the machine's identities. */
 int access_grant_etcd(struct fleet *f, const struct machine *m, struct err *e);

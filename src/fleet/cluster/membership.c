@@ -5,6 +5,7 @@
 #include "fleet/cluster/access.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/cluster.h"
+#include "fleet/core/kube_rules.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/status/report.h"
 
@@ -46,7 +47,7 @@ static int plan_admission(struct fleet *f, struct machine *m, struct change *ret
     if (r == 0 && f->roster.settings.trust.serial != judged_by)
         return err_say(e, ERR_UNAVAILABLE, "the fleet's policy has changed meanwhile");
     if (r == 0 && settings_have_kubernetes(&f->roster.settings))
-        r = kubernetes_check_address(m->address, e);
+        r = kube_check_address(m->address, e);
     return r ?: cluster_plan_admission(&c, m, ret, e);
 }
 

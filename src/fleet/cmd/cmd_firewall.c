@@ -70,7 +70,7 @@ static int choose_services(struct fleet *f, char *const *given, struct err *e)
         json_add(chosen, json_cstr(&f->a, s->name));
     for (char *const *name = is_none(given) ? NULL : given; name && *name; name++) {
         const struct service *s = service_find(*name);
-        if (s ? !s->optional || s->kubernetes : strcmp(*name, "kubernetes") != 0)
+        if (s ? !s->optional || s->part_of : strcmp(*name, "kubernetes") != 0)
             return err_say(e, ERR_USAGE, "--services: '%s' is no optional service", *name);
         json_add(chosen, json_cstr(&f->a, *name));
     }

@@ -6,7 +6,9 @@
 #include "fleet/cmd/invite.h"
 #include "fleet/core/address.h"
 #include "fleet/core/pod_network.h"
+#include "fleet/core/kube_rules.h"
 #include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/programs.h"
 #include "fleet/machine/converge.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
@@ -16,8 +18,8 @@
 #define DEFAULT_KEY_SHARES 5
 
 struct options {
-    char *name, *address, *pod_network, *storage, *kubernetes;
-    char **services;
+    char *name, *address, *pod_network, *storage, *kubernetes, *source;
+    char **services, **disable;
     uint64_t cert_ttl_ns, shares, threshold;
     bool manual_unseal, dry_run;
 };
@@ -27,7 +29,9 @@ static const struct opt table[] = {
     OPT_STR("name", struct options, name, .arg = "NAME", .help = "this machine's name in the fleet (default: its host name)"),
     OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: its address on the default route)"),
     OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "what runs beside etcd and vault: some of flannel, skydns, vulcand and locksmith, or none (default: all)"),
-    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "also run Kubernetes, whose programs are in this directory"),
+    OPT_STR("kubernetes", struct options, kubernetes, .arg = "VERSION|DIR", .bare = KUBE_VERSION, .help = "also run Kubernetes, downloaded or from a directory (alone: " KUBE_VERSION ")"),
+    OPT_STR("kubernetes-source", struct options, source, .arg = "URL", .help = "a mirror of " KUBE_SOURCE),
+    OPT_LIST("kubernetes-disable", struct options, disable, .arg = "NAME,...", .help = "some of " ADDON_NAMES),
     OPT_STR("vault-storage", struct options, storage, .arg = "etcd|raft", .help = "where vault keeps its data (default: etcd, or raft for a vault that has data)"),
     OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR[,CIDR]", .help = "addresses for pods, of which each machine gets a /24 or a /64; one network of each family gives dual stack (default " DEFAULT_POD_NETWORK ", or a private /48 with an IPv6 --address)"),
     OPT_DURATION("cert-ttl", struct options, cert_ttl_ns, .min = 45 * NS_PER_S, .max = YEAR_S * NS_PER_S, .help = "lifetime of certificates, which are renewed after a third of it (default 216h)"),
@@ -50,15 +54,14 @@ static bool is_listed(char *const *names, const char *name)
 static int choose_services(struct fleet *f, char *const *names, struct settings *s, struct err *e)
 {
     for (char *const *name = names; name && *name; name++)
-        if ((!service_find(*name) || service_find(*name)->kubernetes) && strcmp(*name, "none") != 0)
+        if ((!service_find(*name) || service_find(*name)->part_of) && strcmp(*name, "none") != 0)
             return err_say(e, ERR_USAGE,
                            "--services: '%s' is none of etcd, vault, flannel, skydns, vulcand and "
                            "locksmith",
                            *name);
     s->services = json_arr(&f->a);
     for (const struct service *service = services; service->name; service++)
-        if (service->optional && !service->kubernetes &&
-            (!names || is_listed(names, service->name)))
+        if (service->optional && !service->part_of && (!names || is_listed(names, service->name)))
             json_add(s->services, json_cstr(&f->a, service->name));
     return 0;
 }
@@ -73,12 +76,16 @@ static int apply_options(struct fleet *f, const struct options *o, struct settin
         s->storage = strcmp(o->storage, "raft") == 0 ? STORAGE_RAFT : STORAGE_ETCD;
     s->cert_ttl_s = (int64_t)(o->cert_ttl_ns / NS_PER_S) ?: s->cert_ttl_s;
     s->manual_unseal |= o->manual_unseal;
-    const int r = o->services || !s->services ? choose_services(f, o->services, s, e) : 0;
-    s->kubernetes.dir = o->kubernetes ?: s->kubernetes.dir;
-    if (r == 0 && (o->kubernetes || *s->kubernetes.dir) && !settings_have_kubernetes(s)) {
-        s->services = json_clone(&f->a, s->services);
-        json_add(s->services, json_cstr(&f->a, "kubernetes"));
-    }
+    int r = o->services || !s->services ? choose_services(f, o->services, s, e) : 0;
+    if (r < 0 || (!o->kubernetes && !*s->kubernetes.dir))
+        return r
+                   ?: o->source || o->disable
+                      ? err_say(e, ERR_USAGE, "the options for Kubernetes need --kubernetes")
+                      : 0;
+    /* Repeating the command that release 0.3 was given adds no addons. */
+    const bool addons = s->kubernetes.addons || !*s->kubernetes.dir;
+    r = kubernetes_want(f, o->kubernetes, o->source, o->disable, s, e);
+    s->kubernetes.addons = addons;
     return r;
 }
 
@@ -158,7 +165,7 @@ static int prepare_new(struct fleet *f, const struct options *o, struct err *e)
     f->self = (struct machine){.role = ROLE_SERVER, .key = ""};
     f->roster.settings = (struct settings){.id = fleet_random_hex(f, 6),
                                            .issuer = "",
-                                           .kubernetes = {"", "", ""},
+                                           .kubernetes = {"", "", "", ""},
                                            .cert_ttl_s = DEFAULT_CERT_TTL_S};
     int r = apply_options(f, o, &f->roster.settings, e);
 
@@ -182,7 +189,10 @@ static int prepare_again(struct fleet *f, const struct options *o, struct err *e
         strcmp(address_canonical(&f->a, o->address ?: f->self.address), f->self.address) != 0)
         return err_say(e, ERR_USAGE,
                        "'stead init' was typed with other options before, which " ROSTER_FILE
-                       " shows: leave them out");
+                       " shows: leave them out%s",
+                       o->kubernetes && !settings_have_kubernetes(&f->roster.settings)
+                           ? "; 'stead kubernetes enable' adds Kubernetes"
+                           : "");
     return f->stage == STAGE_FOUNDING ? kubernetes_choose(f, NULL, e) ?: service_check_all(f, e)
                                       : 0;
 }
@@ -201,7 +211,13 @@ static void take_etcd_user(struct fleet *f)
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
-    const struct options *o = options;
+    struct options given = *(const struct options *)options;
+    const struct options *o = &given;
+
+    /* The value of --kubernetes is optional, so the parser takes it for an argument. */
+    if (args[0] && (args[1] || !o->kubernetes || strcmp(o->kubernetes, KUBE_VERSION) != 0))
+        return err_say(e, ERR_USAGE, "expected no arguments; 'stead init --help' has more");
+    given.kubernetes = args[0] ?: given.kubernetes;
     const unsigned shares = (unsigned)o->shares ?: DEFAULT_KEY_SHARES;
     const struct founding founding = {shares, (unsigned)o->threshold ?: shares / 2 + 1};
     const struct goal goal = {{STAGE_FOUNDING}, o->dry_run, .founding = &founding};
@@ -231,6 +247,7 @@ const struct command command_init = {
             "set ETCDCTL_USER to root:PASSWORD.\n\n"
             "If the command is interrupted, type it again.\n",
     COMMAND_OPTIONS(table, struct options),
+    .n_arguments = -1,
     .run = run,
     .exclusive = true,
 };

@@ -17,7 +17,7 @@ struct options {
 static const struct opt table[] = {
     OPT_STR("name", struct options, name, .arg = "NAME", .help = "this machine's name in the fleet (default: its host name)"),
     OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: the address from which it reaches the server)"),
-    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: where the first server had them)"),
+    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: as on the fleet's servers)"),
     OPT_BOOL("set-data-aside", struct options, set_data_aside, .help = "become a server although this machine's etcd or vault has data, which then stays unused in its directory"),
     OPT_DRY_RUN(struct options),
     OPT_END,

@@ -3,7 +3,7 @@
 #include "fleet/machine/standalone.h"
 
 struct options {
-    bool local, end_fleet, dry_run;
+    bool local, end_fleet, no_drain, dry_run;
 };
 
 static const struct opt table[] = {
@@ -11,6 +11,7 @@ static const struct opt table[] = {
              .help = "do not tell the fleet, because it is gone or this machine is a copy"),
     OPT_BOOL("end-fleet", struct options, end_fleet,
              .help = "leave although this is the only server, which ends the fleet"),
+    OPT_BOOL("no-drain", struct options, no_drain, .help = "do not evict Kubernetes' pods first"),
     OPT_DRY_RUN(struct options),
     OPT_END,
 };
@@ -36,7 +37,7 @@ static const char *describe_data(struct fleet *f)
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
-    const struct goal goal = {{STAGE_LEAVING, o->local, o->end_fleet}, o->dry_run};
+    const struct goal goal = {{STAGE_LEAVING, o->local, o->end_fleet, o->no_drain}, o->dry_run};
     int r = converge_load(f, &goal, e);
 
     if (r == 0 && f->stage == STAGE_NONE) {
@@ -63,7 +64,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 const struct command command_leave = {
     "leave",
     .help = "Takes this machine out of its fleet, stops the fleet's services on it, and undoes the "
-            "changes to their settings. It refuses if the fleet would lose its quorum. Pods keep "
+            "changes to their settings. It refuses if the fleet would lose its quorum. Pods "
+            "outside Kubernetes keep "
             "running, and no data is deleted.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,

@@ -1,6 +1,7 @@
 #include "base/clock.h"
 #include "fleet/cluster/membership.h"
 #include "fleet/cmd/command.h"
+#include "fleet/kubernetes/drain.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/report.h"
 #include "fleet/update/updater.h"
@@ -40,6 +41,8 @@ static int attempt(struct fleet *unused, void *to_stop, struct err *e)
     if (r == 0 && *(bool *)to_stop)
         apps_remember(&f);
     r = r ?: *(bool *)to_stop ? membership_check_stop(&f, e) : report_check_self(&f, e);
+    /* The next machine's pods may need this Node. */
+    r = r ?: *(bool *)to_stop ? 0 : drain_check_ended(e);
     return r ?: check_no_trial(&f, e);
 }
 

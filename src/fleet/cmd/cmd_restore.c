@@ -26,7 +26,7 @@ struct options {
 static const struct opt table[] = {
     OPT_STR("name", struct options, name, .arg = "NAME", .help = "this machine's name in the fleet (default: its host name)"),
     OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: an old server's address if it has one, or else its address on the default route)"),
-    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: where the first server had them)"),
+    OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: as on the fleet's servers)"),
     OPT_BOOL("set-data-aside", struct options, set_data_aside, .help = "go on although this machine's etcd or vault has data, which then stays unused in its directory"),
     OPT_BOOL("force", struct options, force, .help = "go on although an etcd of an unknown fleet listens at an old server's address, or the backup's time is in the future"),
     OPT_DRY_RUN(struct options),

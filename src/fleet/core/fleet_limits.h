@@ -4,16 +4,19 @@
 #ifndef FLEET_LIMITS_H
 #define FLEET_LIMITS_H
 
-#define PORT_ETCD        2379
-#define PORT_ETCD_PEER   2380
-#define PORT_AGENT       2390
-#define PORT_ETCD_PROXY  2391
-#define PORT_VAULT_PROXY 2392
-#define PORT_KUBE_PROXY  2393
-#define PORT_KUBE_API    6443
-#define PORT_VAULT       8200
-#define PORT_VAULT_PEER  8201
-#define LOOPBACK         "127.0.0.1"
+#define PORT_ETCD             2379
+#define PORT_ETCD_PEER        2380
+#define PORT_AGENT            2390
+#define PORT_ETCD_PROXY       2391
+#define PORT_VAULT_PROXY      2392
+#define PORT_KUBE_PROXY       2393
+#define PORT_KUBE_API         6443
+#define PORT_KUBELET          10250
+#define PORT_KUBE_CONTROLLERS 10257
+#define PORT_KUBE_SCHEDULER   10259
+#define PORT_VAULT            8200
+#define PORT_VAULT_PEER       8201
+#define LOOPBACK              "127.0.0.1"
 
 #define PKI_DIR      "/etc/stead/pki"
 #define CA_FILE      PKI_DIR "/ca.pem"
@@ -23,9 +26,11 @@
 #define RUN_DIR      "/run/stead-fleet"
 
 /* The addresses of Kubernetes' services, of which the API has the first. */
-#define KUBE_SERVICES    "10.96.0.0/16"
-#define KUBE_API_ADDRESS "10.96.0.1"
-#define KUBE_USER        "stead-kubernetes" /* The control plane runs as this user and group. */
+#define KUBE_SERVICES       "10.96.0.0/16"
+#define KUBE_API_ADDRESS    "10.96.0.1"
+#define KUBE_SERVICES_V6    "fd00:10:96::/112"
+#define KUBE_API_ADDRESS_V6 "fd00:10:96::1"
+#define KUBE_USER           "stead-kubernetes" /* The control plane runs as this user and group. */
 
 /* A name is one label of DNS, and leaves room in a certificate's common name of 64 bytes. */
 #define MACHINE_NAME_MAX 44
@@ -35,7 +40,7 @@
 #define SERVERS_MAX 7
 #define VOTERS_MAX  5
 
-/* A request to an agent holds at most twenty certificate requests of under a kilobyte, and a TPM's
+/* A request to an agent holds some twenty certificate requests of under a kilobyte, and a TPM's
  * proof of some 6 KB. */
 #define REQUEST_MAX (32u * 1024)
 /* The largest response and file is the roster, with 300 to 1,300 bytes for each machine. */

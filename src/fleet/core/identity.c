@@ -24,9 +24,18 @@ const struct identity identities[] = {
      .organization = "system:masters"},
     /* kubelet shows a new certificate only to clients that name a host, unless it is restarted. */
     {"kubelet", "kubernetes", .reload = "stead-kubelet", .serves = true, .kubernetes = true,
-     .organization = "system:nodes"},
+     .organization = "system:nodes", .name_prefix = "system:node:"},
     {"kube-proxy", "kubernetes", .common_name = "system:kube-proxy", .kubernetes = true},
     {"kube-skydns", "kubernetes", "stead-skydns", KUBE_DNS_COMMON_NAME, .kubernetes = true},
+    {"kubelet-server", KUBE_ADDONS, .reload = "stead-kubelet", .serves = true, .kubernetes = true,
+     .yearly = true, .name_prefix = "system:node:"},
+    {"kube-exec", KUBE_ADDONS, KUBE_USER, KUBE_API_COMMON_NAME, .servers_only = true,
+     .kubernetes = true, .yearly = true},
+    {"kube-flannel", KUBE_ADDONS, .common_name = "stead:flannel", .kubernetes = true},
+    {"kube-csi", KUBE_ADDONS, .kubernetes = true, .organization = "stead:csi",
+     .name_prefix = "stead:csi:"},
+    {"kube-provisioner", KUBE_ADDONS, .common_name = "stead:provisioner", .servers_only = true,
+     .kubernetes = true},
     {NULL},
 };
 
@@ -70,8 +79,8 @@ const char *identity_file(struct arena *a, const struct identity *id)
 const char *identity_common_name(struct arena *a, const struct identity *id,
                                  const struct machine *m)
 {
-    if (strcmp(id->name, "kubelet") == 0)
-        return text_fmt(a, "system:node:%s", m->name);
+    if (id->name_prefix)
+        return text_fmt(a, "%s%s", id->name_prefix, m->name);
     return id->common_name ?: text_fmt(a, "%s.%s.%.8s", id->name, m->name, m->key);
 }
 
@@ -83,17 +92,19 @@ static bool is_api_server(const struct identity *id)
 /* With loopback's address, a worker could pass for a server behind another machine's proxy. */
 const char *identity_addresses(struct arena *a, const struct identity *id, const struct machine *m)
 {
+    const char *service = strchr(m->address, ':') ? "," KUBE_API_ADDRESS_V6 : "," KUBE_API_ADDRESS;
+
     if (!id->serves)
         return "";
     return text_fmt(a, "%s%s%s", m->address, id->servers_only ? "," LOOPBACK : "",
-                    is_api_server(id) ? "," KUBE_API_ADDRESS : "");
+                    is_api_server(id) ? service : "");
 }
 
 const char *identity_host_names(const struct identity *id)
 {
     if (is_api_server(id))
         return "localhost,kubernetes,kubernetes.default,kubernetes.default.svc,"
-               "kubernetes.default.svc.skydns.local";
+               "kubernetes.default.svc.skydns.local,kubernetes.default.svc.cluster.local";
     return id->serves && id->servers_only ? "localhost" : "";
 }
 
@@ -119,7 +130,13 @@ const char *identity_pki_role(const struct identity *id)
 
 int64_t identity_lifetime_s(const struct identity *id, const struct settings *s)
 {
-    return id->precedes_vault && s->storage == STORAGE_ETCD ? YEAR_S : s->cert_ttl_s;
+    return id->yearly || (id->precedes_vault && s->storage == STORAGE_ETCD) ? YEAR_S
+                                                                            : s->cert_ttl_s;
+}
+
+const char *identity_reload(const struct identity *id, const struct settings *s)
+{
+    return s->kubernetes.addons && strcmp(id->name, "kubelet") == 0 ? NULL : id->reload;
 }
 
 bool identity_is_backdated(const struct identity *id)

@@ -2,6 +2,7 @@
 
 /* clang-format off */
 static const struct rule founding[] = {
+    {STEP_FETCH_KUBERNETES, IF_ADDONS},
     {STEP_BEGIN_FOUNDING, IF_NEW},
     {STEP_SIGN_CERTIFICATES, IF_CA_KEY},
     {STEP_START_ETCD},
@@ -20,6 +21,7 @@ static const struct rule joining[] = {
     {STEP_BEGIN_JOINING, IF_NEW},
     {STEP_BE_ADMITTED},
     {STEP_FETCH_CERTIFICATES},
+    {STEP_FETCH_KUBERNETES, IF_ADDONS},
     {STEP_WRITE_CLIENT_SETTINGS},
     {STEP_START_AGENT},
     {STEP_STOP_STANDALONE, .unless = IF_SERVER},
@@ -31,6 +33,7 @@ static const struct rule joining[] = {
 
 /* backup/restore.h explains the temporary CA. */
 static const struct rule restoring[] = {
+    {STEP_FETCH_KUBERNETES, IF_ADDONS},
     {STEP_BEGIN_RESTORING, IF_NEW},
     {STEP_STOP_STORES, IF_CA_KEY},
     {STEP_UNPACK, IF_CA_KEY},
@@ -75,6 +78,7 @@ static const struct rule serving[] = {
 };
 
 static const struct rule leaving[] = {
+    {STEP_DRAIN, IF_TELL_FLEET | IF_MEMBER | IF_ADDONS, .unless = IF_NO_DRAIN},
     {STEP_BE_REMOVED, IF_TELL_FLEET},
     {STEP_BEGIN_LEAVING},
     {STEP_STOP_SERVICES},
@@ -191,7 +195,7 @@ static unsigned conditions_of(enum stage way, const struct wanted *w, const stru
     const bool is_new = o->stage == STAGE_NONE;
 
     return steps_conditions(&o->roster->settings, o->self->role) | (is_new ? IF_NEW : 0) |
-           (o->stage == STAGE_MEMBER ? IF_MEMBER : 0) |
+           (o->stage == STAGE_MEMBER ? IF_MEMBER : 0) | (w->no_drain ? IF_NO_DRAIN : 0) |
            (way == STAGE_RESTORING ? IF_RESTORING : 0) | (way == STAGE_JOINING ? IF_JOINING : 0) |
            (o->has_ca_key || (is_new && way != STAGE_JOINING) ? IF_CA_KEY : 0) |
            (is_in_fleet(o->stage) && !w->local && !w->end_fleet ? IF_TELL_FLEET : 0);

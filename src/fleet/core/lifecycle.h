@@ -30,8 +30,8 @@ bool stage_may_follow(enum stage from, enum stage to);
 int stage_check_member(enum stage stage, struct err *e);
 
 struct wanted {
-    enum stage stage;      /* STAGE_MEMBER is a repair, which also continues a join. */
-    bool local, end_fleet; /* The options of `stead leave`. */
+    enum stage stage;                /* STAGE_MEMBER is a repair, which also continues a join. */
+    bool local, end_fleet, no_drain; /* The options of `stead leave`. */
 };
 
 struct observed {

@@ -52,8 +52,9 @@ int settings_check_dir(const char *dir, struct err *e)
 {
     if (*dir != '/' ||
         !consists_of(dir, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-"))
-        return err_say(e, ERR_USAGE,
-                       "--kubernetes takes an absolute path of letters, digits and / . _ + -");
+        return err_say(
+            e, ERR_USAGE,
+            "Kubernetes' directory is an absolute path of letters, digits and / . _ + -");
     return 0;
 }
 
@@ -102,18 +103,20 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
     const struct json *kubernetes = json_get(obj, "kubernetes"), *trust = json_get(obj, "trust");
     const char *second = text_member(a, obj, "second_pod_network");
 
-    *ret = (struct settings){.id = text_member(a, obj, "id"),
-                             .ca = text_member(a, obj, "ca"),
-                             .issuer = text_member(a, obj, "issuer"),
-                             .pod_network = text_member(a, obj, "pod_network"),
-                             .services = json_get(obj, "services"),
-                             .storage = storage == STORAGE_RAFT ? STORAGE_RAFT : STORAGE_ETCD,
-                             .cert_ttl_s = json_get_i64(obj, "cert_ttl_s", 0),
-                             .manual_unseal = json_get_bool(obj, "manual_unseal", false),
-                             .kubernetes = {text_member(a, kubernetes, "dir"),
-                                            text_member(a, kubernetes, "ca"),
-                                            text_member(a, kubernetes, "issuer")},
-                             .known = obj};
+    *ret = (struct settings){
+        .id = text_member(a, obj, "id"),
+        .ca = text_member(a, obj, "ca"),
+        .issuer = text_member(a, obj, "issuer"),
+        .pod_network = text_member(a, obj, "pod_network"),
+        .services = json_get(obj, "services"),
+        .storage = storage == STORAGE_RAFT ? STORAGE_RAFT : STORAGE_ETCD,
+        .cert_ttl_s = json_get_i64(obj, "cert_ttl_s", 0),
+        .manual_unseal = json_get_bool(obj, "manual_unseal", false),
+        .kubernetes = {text_member(a, kubernetes, "dir"), text_member(a, kubernetes, "ca"),
+                       text_member(a, kubernetes, "issuer"), text_member(a, kubernetes, "disabled"),
+                       json_get(kubernetes, "release"), json_get_bool(kubernetes, "addons", false),
+                       json_get_bool(kubernetes, "plain_writes", false)},
+        .known = obj};
     if (trust)
         ret->trust = (struct settings_trust){
             json_get_i64(trust, "serial", 0), json_get_bool(trust, "required", true),
@@ -212,6 +215,15 @@ struct json *settings_json(struct arena *a, const struct settings *s)
         json_set_cstr(part, "dir", json_cstr(a, s->kubernetes.dir));
         json_set_cstr(part, "ca", json_cstr(a, s->kubernetes.ca));
         json_set_cstr(part, "issuer", json_cstr(a, s->kubernetes.issuer));
+        if (s->kubernetes.addons) {
+            json_set_cstr(part, "addons", json_bool(a, true));
+            json_set_cstr(part, "disabled", json_cstr(a, s->kubernetes.disabled));
+            json_set_cstr(part, "plain_writes", json_bool(a, s->kubernetes.plain_writes));
+        }
+        if (s->kubernetes.release)
+            json_set_cstr(part, "release", json_clone(a, s->kubernetes.release));
+        else
+            json_remove(part, SLICE_LIT("release"));
     }
     if (s->trust.serial) {
         struct json *part = part_of(a, obj, "trust");
@@ -252,6 +264,8 @@ const char *settings_config(struct arena *a, const struct settings *s, enum role
 
 bool settings_have_service(const struct settings *s, const char *name)
 {
+    if (strcmp(name, KUBE_ADDONS) == 0)
+        return s->kubernetes.addons;
     json_each (service, s->services)
         if (service->kind == JSON_STR && slice_eq_str(service->text, name))
             return true;

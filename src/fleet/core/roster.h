@@ -61,6 +61,10 @@ struct settings {
      * and id of Kubernetes' own CA, which are "" until vault has it. */
     struct {
         const char *dir, *ca, *issuer;
+        const char *disabled; /* The addons of kube_rules.h that are left out, with commas. */
+        struct json *release; /* What programs.h downloads to dir, or NULL. */
+        bool addons;
+        bool plain_writes; /* Not all API servers can read encrypted Secrets yet. */
     } kubernetes;
     struct settings_trust trust;
     int64_t revision;
@@ -92,6 +96,8 @@ struct json *roster_json(struct arena *a, const struct roster *r, const struct m
  * machines, or "". */
 const char *settings_config(struct arena *a, const struct settings *s, enum role role,
                             const char *key);
+/* Besides the services, the name may be "kubernetes" or KUBE_ADDONS. */
+#define KUBE_ADDONS "kubernetes-addons"
 bool settings_have_service(const struct settings *s, const char *name);
 bool settings_have_kubernetes(const struct settings *s);
 /* These return NULL if there is no such machine. */

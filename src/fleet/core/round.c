@@ -23,6 +23,8 @@ const struct rule round_rules[] = {
     {STEP_REMOVE_CA_KEY, SERVING | IF_MEMBER},
     {STEP_NARROW_RIGHTS, SERVING | IF_MEMBER},
     {STEP_EXPIRE_LOGINS, SERVING | IF_MEMBER},
+    {STEP_PUBLISH_DNS, SERVING | IF_MEMBER | IF_ADDONS},
+    {STEP_UNCORDON, IF_MEMBER | IF_ADDONS},
     {STEP_END},
 };
 /* clang-format on */

@@ -5,7 +5,8 @@ unsigned steps_conditions(const struct settings *s, enum role role)
     return (role == ROLE_SERVER ? IF_SERVER : 0) |
            (settings_have_service(s, "flannel") ? IF_FLANNEL : 0) |
            (settings_have_kubernetes(s) ? IF_KUBERNETES : 0) |
-           (s->storage == STORAGE_RAFT ? IF_RAFT : 0) | (s->trust.required ? IF_ATTESTED : 0);
+           (s->kubernetes.addons ? IF_ADDONS : 0) | (s->storage == STORAGE_RAFT ? IF_RAFT : 0) |
+           (s->trust.required ? IF_ATTESTED : 0);
 }
 
 bool rule_applies(const struct rule *rule, unsigned conditions)

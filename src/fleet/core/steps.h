@@ -13,6 +13,7 @@
 enum step {
     STEP_END,
     /* A command changes its own machine with these (lifecycle.h). */
+    STEP_FETCH_KUBERNETES,
     STEP_BEGIN_FOUNDING,
     STEP_SIGN_CERTIFICATES,
     STEP_SET_UP_ETCD,
@@ -47,6 +48,7 @@ enum step {
     STEP_AWAIT_NODE,
     STEP_AWAIT_HEALTH,
     STEP_BECOME_MEMBER,
+    STEP_DRAIN,
     STEP_BE_REMOVED,
     STEP_BEGIN_LEAVING,
     STEP_STOP_SERVICES,
@@ -69,6 +71,8 @@ enum step {
     STEP_NARROW_RIGHTS,
     STEP_COPY_SECRETS,
     STEP_EXPIRE_LOGINS,
+    STEP_PUBLISH_DNS,
+    STEP_UNCORDON,
     /* A server admits and removes another machine with these (cluster.h). */
     STEP_ADD_RECORD,
     STEP_GRANT_ETCD,
@@ -106,6 +110,8 @@ enum condition {
     IF_SUCCESSOR = 1 << 13,   /* It is the only voter, so a learner has to take over. */
     IF_RESTORING = 1 << 14,
     IF_JOINING = 1 << 15,
+    IF_ADDONS = 1 << 16, /* Kubernetes has its addons. */
+    IF_NO_DRAIN = 1 << 17,
 };
 
 /* The step is taken if all conditions of `needs` hold, and none of `unless`. A table of rules is in
@@ -115,7 +121,7 @@ struct rule {
     unsigned needs, unless;
 };
 
-#define STEPS_MAX 32 /* A restore, which has the most, takes 23. */
+#define STEPS_MAX 32 /* A restore, which has the most, takes 24. */
 
 struct steps {
     enum step v[STEPS_MAX];

@@ -3,6 +3,7 @@
 #include <fnmatch.h>
 #include <stdarg.h>
 
+#include "base/base64.h"
 #include "base/hex.h"
 #include "crypto/digest.h"
 
@@ -39,6 +40,26 @@ struct slice text_member_bytes(struct arena *a, const struct json *obj, const ch
 
     assert(bytes);
     return slice_of(bytes, hex_decode(hex, bytes) < 0 ? 0 : hex.n / 2);
+}
+
+struct slice text_member_base64(struct arena *a, const struct json *obj, const char *key)
+{
+    const struct slice text = json_get_str(obj, key);
+    uint8_t *bytes = arena_alloc(a, base64_decoded_max(text.n) + 1);
+    size_t n = 0;
+
+    assert(bytes);
+    return base64_decode(text, bytes, &n) < 0 ? SLICE_EMPTY : slice_of(bytes, n);
+}
+
+const char *text_base64(struct arena *a, struct slice bytes)
+{
+    char *text = arena_alloc(a, base64_encoded_len(bytes.n) + 1);
+
+    assert(text);
+    base64_encode(bytes.p, bytes.n, text);
+    text[base64_encoded_len(bytes.n)] = 0;
+    return text;
 }
 
 const char *text_hex(struct arena *a, struct slice bytes)

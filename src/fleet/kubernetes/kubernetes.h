@@ -4,25 +4,40 @@
  * Kubernetes has a certificate authority of its own, which is a second issuer in vault. So nothing
  * that it trusts is trusted by etcd, vault or the agents, nor the reverse.
  *
- * kubernetes.c has the checks and the files, and kubernetes_api.c the requests to the API servers.
+ * A cluster that release 0.3 has founded lacks the addons until `stead kubernetes enable`: their
+ * certificates, flags and objects. So its machines can be upgraded one at a time.
  */
 #ifndef FLEET_KUBERNETES_H
 #define FLEET_KUBERNETES_H
 
+#include "fleet/client/https.h"
 #include "fleet/machine/plan.h"
 
+#define KUBE_SETTINGS "Kubernetes' settings" /* The name of their row in the table of services. */
+/* A request to join has this member, with the value true, if the machine can run the addons. */
+#define JOIN_KNOWS_ADDONS "kubernetes_addons"
+
+/* Kubernetes' programs are large, and start slowly on a small machine. */
+#define KUBE_START_WAIT_S 180
+/* A report or a round of the agent waits this long for a response. */
+#define KUBE_QUICK_MS 1500
+
+/* Adds Kubernetes and its addons to s. which and source are as programs_choose takes them, and each
+ * of the three options may be NULL. Returns 0 or ERR_USAGE. */
+int kubernetes_want(struct fleet *f, const char *which, const char *source, char *const *disabled,
+                    struct settings *s, struct err *e);
 /* Sets f->kubernetes_dir to dir. With NULL it stays, or else becomes the founder's. Then it checks
  * that for the programs of this machine's role, and the address and the fleet's settings for what
  * Kubernetes needs. Returns 0, also in a fleet without Kubernetes, or the reason for a refusal. */
 int kubernetes_choose(struct fleet *f, const char *dir, struct err *e);
-/* Returns ERR_USAGE for an address of the services' network, where it could pass for a service. */
-int kubernetes_check_address(const char *address, struct err *e);
+/* Gives the directory that the units use, which the operator may have edited, or "". */
+int kubernetes_dir_in_use(struct fleet *f, const char **ret, struct err *e);
 
-/* Makes the CA, its roles and the key for service accounts in vault, unless the fleet has them, and
- * issues this server's certificates. */
+/* Makes the CA, its roles and the keys in vault unless they exist, and names the CA in f's
+ * settings. */
+int kubernetes_make_keys(struct fleet *f, struct err *e);
+/* The same, and it stores the settings and issues this server's certificates. */
 plan_step kubernetes_found;
-/* Reads the key that signs the tokens of service accounts from this server's vault, as PEM. */
-int kubernetes_account_key(struct fleet *f, const char **ret, struct err *e);
 
 /* These are for the table of services. The files are the kubeconfigs, the pods' network, and on a
  * server the key for service accounts. */
@@ -53,7 +68,15 @@ int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e);
  * return 0, ERR_UNAVAILABLE, ERR_CONFIG or a failure of https_send. */
 int kubernetes_add_node(struct fleet *f, const struct machine *m, struct err *e);
 int kubernetes_remove_node(struct fleet *f, const struct machine *m, struct err *e);
-/* Sends any request, and fails as they do. The HTTP status also_good is no failure. */
+/* Gives this machine's Node, or returns ERR_NOT_FOUND. */
+int kubernetes_get_own_node(struct fleet *f, struct json **ret, struct err *e);
+int kubernetes_patch_own_node(struct fleet *f, struct json *spec, struct err *e);
+/* Lists the roster's machines as the endpoints of the service kube-dns, if they have changed. */
+int kubernetes_publish_dns(struct fleet *f, struct err *e);
+/* These send any request, and fail likewise. The HTTP status also_good is no failure. Without a
+ * host, the request goes to any API server. For the second, a PATCH is a JSON merge patch. */
+int kubernetes_send(struct fleet *f, struct https_request rq, int also_good, struct json **ret,
+                    struct err *e);
 int kubernetes_request(struct fleet *f, const char *method, const char *path,
                        const struct json *body, int also_good, struct json **ret, struct err *e);
 /* Deletes the Nodes of the machines that ctx, an older roster, has and the fleet no longer. */

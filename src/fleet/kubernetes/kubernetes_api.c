@@ -1,54 +1,16 @@
 /* The fleet's requests to Kubernetes' API servers. */
 #include "fleet/kubernetes/kubernetes.h"
 
-#include "fleet/client/https.h"
 #include "fleet/core/identity.h"
 #include "kube/api.h"
 
 #define TIMEOUT_MS 10000
-/* A report waits for these responses. */
-#define HEALTH_TIMEOUT_MS 1500
-/* Kubernetes' programs are large, and start slowly on a small machine. */
-#define START_WAIT_S 180
 
 #define PORT_KUBELET_HEALTH     10248
 #define PORT_KUBE_PROXY_METRICS 10249
 
-#define NODES     "/api/v1/nodes"
-#define RBAC      "/apis/rbac.authorization.k8s.io/v1/"
-#define ADMISSION "/apis/admissionregistration.k8s.io/v1/"
-
-/* clang-format off */
-#define BINDING(user, role) \
-    "{\"metadata\": {\"name\": \"" user "\"}, \"subjects\": [{\"kind\": \"User\", \"name\": \"" user "\"}]," \
-    " \"roleRef\": {\"kind\": \"ClusterRole\", \"name\": \"" role "\"}}"
-
-/* Kubernetes has roles for all the other identities. */
-static const struct {
-    const char *collection, *json;
-} objects[] = {
-    {RBAC "clusterrolebindings", BINDING(KUBE_API_COMMON_NAME, "system:kubelet-api-admin")},
-    {RBAC "clusterroles",
-     "{\"metadata\": {\"name\": \"" KUBE_DNS_COMMON_NAME "\"}, \"rules\": ["
-     " {\"apiGroups\": [\"\"], \"resources\": [\"services\"], \"verbs\": [\"list\", \"watch\"]},"
-     " {\"apiGroups\": [\"discovery.k8s.io\"], \"resources\": [\"endpointslices\"], \"verbs\": [\"list\", \"watch\"]}]}"},
-    {RBAC "clusterrolebindings", BINDING(KUBE_DNS_COMMON_NAME, KUBE_DNS_COMMON_NAME)},
-    {ADMISSION "validatingadmissionpolicies",
-     "{\"metadata\": {\"name\": \"stead-nodes\"}, \"spec\": {"
-     " \"matchConstraints\": {\"resourceRules\": [{\"apiGroups\": [\"\"], \"apiVersions\": [\"*\"],"
-     "  \"operations\": [\"CREATE\"], \"resources\": [\"nodes\"]}]},"
-     " \"validations\": [{\"expression\": \"!('system:nodes' in request.userInfo.groups)\","
-     "  \"reason\": \"Forbidden\", \"message\": \"a Node is made by 'stead join'\"}]}}"},
-    {ADMISSION "validatingadmissionpolicybindings",
-     "{\"metadata\": {\"name\": \"stead-nodes\"},"
-     " \"spec\": {\"policyName\": \"stead-nodes\", \"validationActions\": [\"Deny\"]}}"},
-};
-/* clang-format on */
-
-/* Without a host, the request goes to any API server. The status `also_good` says that things are
- * already as the request would make them. */
-static int call(struct fleet *f, struct https_request rq, int also_good, struct json **ret,
-                struct err *e)
+int kubernetes_send(struct fleet *f, struct https_request rq, int also_good, struct json **ret,
+                    struct err *e)
 {
     const char *file =
         identity_file(&f->a, identity_find(f->self.role == ROLE_SERVER ? "kube-admin" : "kubelet"));
@@ -71,46 +33,13 @@ static int call(struct fleet *f, struct https_request rq, int also_good, struct 
 int kubernetes_request(struct fleet *f, const char *method, const char *path,
                        const struct json *body, int also_good, struct json **ret, struct err *e)
 {
-    return call(f, (struct https_request){.method = method, .path = path, .body = body}, also_good,
-                ret, e);
-}
+    const struct https_request rq = {
+        .method = method,
+        .path = path,
+        .body = body,
+        .type = strcmp(method, "PATCH") == 0 ? "application/merge-patch+json" : NULL};
 
-static int create(struct fleet *f, const char *collection, const char *json, struct err *e)
-{
-    struct json *body = NULL, *response;
-    const int r = json_parse_object(&f->a, slice_str(json), &body, e);
-
-    return r
-               ?: call(f,
-                       (struct https_request){.method = "POST", .path = collection, .body = body},
-                       409, &response, e);
-}
-
-int kubernetes_add_node(struct fleet *f, const struct machine *m, struct err *e)
-{
-    if (!settings_have_kubernetes(&f->roster.settings))
-        return 0;
-    return create(f, NODES, text_fmt(&f->a, "{\"metadata\": {\"name\": \"%s\"}}", m->name), e);
-}
-
-int kubernetes_remove_node(struct fleet *f, const struct machine *m, struct err *e)
-{
-    const struct https_request rq = {.method = "DELETE",
-                                     .path = text_fmt(&f->a, NODES "/%s", m->name)};
-    struct json *response;
-
-    return settings_have_kubernetes(&f->roster.settings) ? call(f, rq, 404, &response, e) : 0;
-}
-
-int kubernetes_remove_old_nodes(struct fleet *f, const void *ctx, struct err *e)
-{
-    const struct roster *old = ctx;
-    int r = 0;
-
-    roster_each (m, old)
-        if (r == 0 && !roster_find_name(&f->roster, m->name))
-            r = kubernetes_remove_node(f, m, e);
-    return r;
+    return kubernetes_send(f, rq, also_good, ret, e);
 }
 
 static int not_ready(const char *unit, struct err *e)
@@ -121,13 +50,12 @@ static int not_ready(const char *unit, struct err *e)
 
 int kubernetes_check_api(struct fleet *f, const struct machine *server, struct err *e)
 {
-    const struct https_request rq = {.host = server->address,
-                                     .method = "GET",
-                                     .path = "/readyz",
-                                     .timeout_ms = HEALTH_TIMEOUT_MS};
+    const struct https_request rq = {
+        .host = server->address, .method = "GET", .path = "/readyz", .timeout_ms = KUBE_QUICK_MS};
     struct json *response;
 
-    if (settings_have_kubernetes(&f->roster.settings) && call(f, rq, 0, &response, e) < 0)
+    if (settings_have_kubernetes(&f->roster.settings) &&
+        kubernetes_send(f, rq, 0, &response, e) < 0)
         return not_ready("stead-kube-apiserver", e);
     return 0;
 }
@@ -139,7 +67,7 @@ static int check_healthz(struct fleet *f, const char *unit, unsigned port, struc
                                      .cleartext = true,
                                      .method = "GET",
                                      .path = "/healthz",
-                                     .timeout_ms = HEALTH_TIMEOUT_MS};
+                                     .timeout_ms = KUBE_QUICK_MS};
     struct json *response;
 
     return https_send(f, &rq, &response, e) == 200 ? 0 : not_ready(unit, e);
@@ -158,48 +86,7 @@ int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e)
 {
     const char *path = text_fmt(
         &f->a, "/api/v1/pods?resourceVersion=0&fieldSelector=spec.nodeName%%3D%s", f->self.name);
-    const struct https_request rq = {
-        .method = "GET", .path = path, .timeout_ms = HEALTH_TIMEOUT_MS};
+    const struct https_request rq = {.method = "GET", .path = path, .timeout_ms = KUBE_QUICK_MS};
 
-    return call(f, rq, 0, ret, e);
-}
-
-static int create_objects(struct fleet *f, void *ctx, struct err *e)
-{
-    int r = 0;
-
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(objects); i++)
-        r = create(f, objects[i].collection, objects[i].json, e);
-    return r ?: kubernetes_add_node(f, &f->self, e);
-}
-
-static int check_ready(struct fleet *f, void *ctx, struct err *e)
-{
-    const struct https_request rq = {.method = "GET",
-                                     .path = text_fmt(&f->a, NODES "/%s", f->self.name)};
-    const char *why = "kubelet has not reported";
-    struct json *node = NULL;
-    const int r = call(f, rq, 0, &node, e);
-
-    if (r < 0)
-        return r;
-    json_each (condition, json_get(json_get(node, "status"), "conditions")) {
-        if (!slice_eq_str(json_get_str(condition, "type"), "Ready"))
-            continue;
-        if (slice_eq_str(json_get_str(condition, "status"), "True"))
-            return kubernetes_check_health(f, e);
-        why = text_printable(&f->a, text_member(&f->a, condition, "message"));
-    }
-    return err_say(e, ERR_UNAVAILABLE,
-                   "the Node is not ready: %s; 'journalctl -u stead-kubelet' has its log", why);
-}
-
-int kubernetes_set_up(struct fleet *f, const void *ctx, struct err *e)
-{
-    return fleet_retry(f, START_WAIT_S, create_objects, NULL, e);
-}
-
-int kubernetes_await_node(struct fleet *f, const void *ctx, struct err *e)
-{
-    return fleet_retry(f, START_WAIT_S, check_ready, NULL, e);
+    return kubernetes_send(f, rq, 0, ret, e);
 }

@@ -6,7 +6,9 @@
 #include "fleet/client/unit.h"
 #include "fleet/cluster/membership.h"
 #include "fleet/config/files.h"
+#include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/programs.h"
 #include "fleet/machine/leave.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
@@ -32,6 +34,11 @@ static int promote(struct fleet *f, const void *ctx, struct err *e)
 static int remove_ca_key(struct fleet *f, const void *ctx, struct err *e)
 {
     return fleet_remove_file(CA_KEY_FILE, e);
+}
+
+static int drain(struct fleet *f, const void *ctx, struct err *e)
+{
+    return drain_and_hold(f, true, DRAIN_WAIT_S, e);
 }
 
 static int delete_old_nodes(struct fleet *f, const void *restoring, struct err *e)
@@ -102,6 +109,8 @@ static struct entry entry_of(struct fleet *f, const struct goal *goal, enum step
     const char *old = goal->restoring ? server_names(a, &goal->restoring->manifest.roster) : "";
     /* clang-format off */
     const struct entry entries[STEP_COUNT] = {
+        [STEP_FETCH_KUBERNETES] = {programs_fetch, text_fmt(a, programs_are_downloaded(f) ?
+            "download Kubernetes to %s, and verify it" : "check Kubernetes' programs in %s", f->kubernetes_dir)},
         [STEP_BEGIN_FOUNDING] = {found_begin, text_fmt(a, "make a certificate authority, and %s", key)},
         [STEP_SIGN_CERTIFICATES] = {found_certificates, "issue certificates to " PKI_DIR},
         [STEP_SET_UP_ETCD] = {found_etcd, "give etcd its users and roles, and turn authentication on"},
@@ -143,12 +152,13 @@ static struct entry entry_of(struct fleet *f, const struct goal *goal, enum step
         [STEP_SHARE_SEAL_KEY] = {.add = vulcand_plan},
         [STEP_START_SERVICES] = {.add = add_optional_services},
         [STEP_START_BACKUPS] = {.add = backup_timer_plan_start},
-        [STEP_SET_UP_KUBERNETES] = {kubernetes_set_up, "give Kubernetes the fleet's roles, and this server's Node"},
+        [STEP_SET_UP_KUBERNETES] = {kubernetes_set_up, "give Kubernetes the fleet's objects, and this server's Node"},
         [STEP_AWAIT_NODE] = {kubernetes_await_node, "wait until this machine's Node is ready"},
         [STEP_AWAIT_HEALTH] = {report_until_healthy, text_fmt(a, "wait until this %s is healthy", role)},
         [STEP_BECOME_MEMBER] = {found_end, "record that this machine is a member"},
         [STEP_REMOVE_CA_KEY] = {remove_ca_key, "remove the certificate authority's key, which vault has, from the disk"},
 
+        [STEP_DRAIN] = {drain, "evict this machine's pods within their disruption budgets; --no-drain skips this"},
         [STEP_BE_REMOVED] = {leave_be_removed, text_fmt(a, "have a server remove %s, with all its rights", f->self.name)},
         [STEP_BEGIN_LEAVING] = {leave_begin, "stop renewing certificates"},
         [STEP_STOP_SERVICES] = {.add = leave_plan_services},
@@ -208,7 +218,7 @@ int converge(struct fleet *f, const struct goal *goal, struct err *e)
     struct steps steps;
     int r = lifecycle_plan(&goal->wanted, &observed, &steps, e);
 
-    if (r == 0 && steps.n && steps.v[0] == STEP_BE_REMOVED)
+    if (r == 0 && steps.n && (steps.v[0] == STEP_DRAIN || steps.v[0] == STEP_BE_REMOVED))
         r = leave_check(f, e);
     if (r < 0)
         return r;

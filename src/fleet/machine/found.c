@@ -20,7 +20,7 @@
 int found_make_keys(struct fleet *f, enum stage stage, struct err *e)
 {
     const char *ca_key = NULL, *machine = NULL;
-    int r = ca_new(f, &ca_key, e) ?: cert_new_machine(f, &machine, e);
+    int r = ca_new(f, &f->roster.settings.ca, &ca_key, e) ?: cert_new_machine(f, &machine, e);
 
     f->self.voter = true;
     f->roster.machines = &f->self;

@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/rng.h"
 #include "fleet/client/api.h"
+#include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/service.h"
 #include "fleet/pki/ca.h"
 #include "fleet/rights/worker_rights.h"
@@ -84,6 +85,7 @@ static int ask_once(struct fleet *f, const struct joining *j, bool dry_run, stru
         json_set_cstr(proof, "secret", json_cstr(&f->a, j->token.secret));
     json_set_cstr(body, "proof", proof);
     json_set_cstr(body, JOIN_KNOWS_OWNERS, json_bool(&f->a, true));
+    json_set_cstr(body, JOIN_KNOWS_ADDONS, json_bool(&f->a, true));
     json_set_cstr(body, "dry_run", json_bool(&f->a, dry_run));
     r = api_send(f, &rq, &response, e)
             ?: roster_read(&f->a, json_get(response, "roster"), &roster, e);

@@ -18,8 +18,7 @@ const struct service *service_find(const char *name)
 bool service_runs_on(const struct settings *settings, enum role role, const struct service *s)
 {
     return (!s->servers_only || role == ROLE_SERVER) &&
-           (!s->optional ||
-            settings_have_service(settings, s->kubernetes ? "kubernetes" : s->name));
+           (!s->optional || settings_have_service(settings, s->part_of ?: s->name));
 }
 
 bool service_applies(const struct fleet *f, const struct service *s)

@@ -24,7 +24,7 @@ struct service {
     bool optional, servers_only;
     bool
         reload_replaces; /* A reload starts the installed program, without dropping a connection. */
-    bool kubernetes;     /* It is optional, and is chosen by --kubernetes instead of its name. */
+    const char *part_of; /* If set, it is optional, and is chosen by this instead of its name. */
     /* These make and remove the further files that it needs. Both may be NULL. */
     int (*write_files)(struct fleet *f, struct err *e);
     int (*remove_files)(struct fleet *f, struct err *e);

@@ -15,7 +15,7 @@
 #define URL(port)   "https://" LOOPBACK ":" TEXT(port)
 #define PEM(name)   PKI_DIR "/" name ".pem"
 #define SETTINGS(x) "/etc/stead/" x
-#define KUBERNETES  .optional = true, .kubernetes = true
+#define KUBERNETES  .optional = true, .part_of = "kubernetes"
 
 /* A server's clients go on with its own member while the agent is away. */
 static const char *etcd_endpoints(const struct fleet *f)
@@ -178,11 +178,7 @@ static const char *skydns_settings(struct fleet *f, const char *original)
         "ETCD_CACERT=" CA_FILE "\n"
         "ETCD_TLSPEM=" PEM("skydns") "\n"
         "ETCD_TLSKEY=" PEM("skydns") "\n"
-        "SKYDNS_ADDR=" LOOPBACK ":53,%s\n"
-        "%s", etcd_endpoints(f), text_host_port(&f->a, f->self.address, 53),
-        !settings_have_kubernetes(&f->roster.settings) ? "" :
-        "KUBE_ARGUMENTS=\"-kube-api " URL(PORT_KUBE_PROXY) " -kube-ca-cert " KUBE_CA_FILE
-        " -kube-cert " PEM("kube-skydns") " -kube-key " PEM("kube-skydns") "\"\n");
+        "SKYDNS_ADDR=" LOOPBACK ":53,%s\n", etcd_endpoints(f), text_host_port(&f->a, f->self.address, 53));
 }
 
 /* Returns the operator's flags for vulcand, except those that say how to reach etcd, as text that
@@ -254,6 +250,10 @@ const struct service services[] = {
     {"vault", "stead-vault", "stead-vault", SETTINGS("vault.hcl"), MERGE_HCL, vault_settings,
      (const char *const[]){"backend", "ha_storage", NULL},
      {PORT_VAULT, PORT_VAULT_PEER}, .servers_only = true},
+    /* The units of flannel and skydns read this file too. */
+    {KUBE_SETTINGS, .path = SETTINGS("kubernetes.env"), MERGE_ENV, kubernetes_settings, KUBERNETES,
+     .write_files = kubernetes_write_files, .remove_files = kubernetes_remove_files,
+     .files = "the kubeconfigs and the pods' network in /etc/cni/net.d"},
     {"flannel", "stead-flanneld", "stead-flannel", SETTINGS("flanneld.env"), MERGE_ENV, flannel_settings,
      (const char *const[]){"FLANNELD_ETCD_USERNAME", "FLANNELD_ETCD_PASSWORD", NULL},
      .optional = true, .remove_files = flannel_remove_state},
@@ -266,15 +266,13 @@ const struct service services[] = {
     {"locksmith", "stead-locksmithd", "stead-locksmith", SETTINGS("locksmithd.env"), MERGE_ENV, locksmith_settings,
      (const char *const[]){"LOCKSMITHD_ETCD_USERNAME", "LOCKSMITHD_ETCD_PASSWORD", NULL},
      .optional = true, .write_files = reboots_hold, .notice = reboots_notice},
-    {"Kubernetes' settings", .path = SETTINGS("kubernetes.env"), MERGE_ENV, kubernetes_settings, KUBERNETES,
-     .write_files = kubernetes_write_files, .remove_files = kubernetes_remove_files,
-     .files = "the kubeconfigs and the pods' network in /etc/cni/net.d"},
     {"kubelet's settings", .path = SETTINGS("kubelet.yaml"), MERGE_YAML, kubernetes_kubelet_settings, KUBERNETES},
     {"kube-apiserver", "stead-kube-apiserver", "stead-fleet", .ports = {PORT_KUBE_API}, KUBERNETES, .servers_only = true},
     {"kube-controller-manager", "stead-kube-controller-manager", "stead-fleet", KUBERNETES, .servers_only = true},
     {"kube-scheduler", "stead-kube-scheduler", "stead-fleet", KUBERNETES, .servers_only = true},
     {"rkt cri", "rkt-cri", "stead-rkt", KUBERNETES},
-    {"kubelet", "stead-kubelet", "stead-fleet", .ports = {10250, 10248}, KUBERNETES},
+    {"csi", "stead-csi", "stead-fleet", .optional = true, .part_of = KUBE_ADDONS},
+    {"kubelet", "stead-kubelet", "stead-fleet", .ports = {PORT_KUBELET, 10248}, KUBERNETES},
     {"kube-proxy", "stead-kube-proxy", "stead-fleet", .ports = {10249, 10256}, KUBERNETES},
     {NULL},
 };

@@ -219,5 +219,5 @@ int standalone_check_vault(struct fleet *f, struct err *e)
     status = status == 200 ? get(f, PORT_VAULT, "/v1/sys/auth", &methods, e) : status;
     if (status != 200)
         return status < 0 ? status : err_say(e, ERR_CONFIG, "vault lists no mounts (%d)", status);
-    return access_check_mounts(engines, methods, e);
+    return access_check_mounts(f, engines, methods, e);
 }

@@ -10,7 +10,6 @@
 
 #define TIMEOUT_NS       (4 * NS_PER_S) /* Prometheus waits for 10 s, and vulcand has two tries. */
 #define PORT_VULCAND_API 8182
-#define PORT_KUBELET     10250
 
 static int get(const char *address, struct tls_context *tls, const char *path, struct buf *out,
                struct err *e)
@@ -70,14 +69,15 @@ static int fetch_vault(struct fleet *f, const char *path, struct buf *out, struc
     return get_tls(text_host_port(&f->a, LOOPBACK, PORT_VAULT), files, path, out, e);
 }
 
-/* Only servers have a certificate with which Kubernetes gives out these pages. */
-static int fetch_kube(struct fleet *f, const char *identity, struct buf *out, struct err *e)
+static int fetch_kube(struct fleet *f, const char *number, struct buf *out, struct err *e)
 {
-    const unsigned port = strcmp(identity, "kubelet") == 0 ? PORT_KUBELET : PORT_KUBE_API;
-    const char *admin = identity_file(&f->a, identity_find("kube-admin"));
-    const struct tls_files files = {
-        admin, admin, KUBE_CA_FILE,
-        .allowed_cn = identity_common_name(&f->a, identity_find(identity), &f->self)};
+    const unsigned port = (unsigned)strtoul(number, NULL, 10);
+    const struct identity *server =
+        identity_find(port == PORT_KUBELET ? "kubelet" : "kube-apiserver");
+    const char *own =
+        identity_file(&f->a, identity_find(f->self.role == ROLE_SERVER ? "kube-admin" : "kubelet"));
+    const struct tls_files files = {own, own, KUBE_CA_FILE,
+                                    .allowed_cn = identity_common_name(&f->a, server, &f->self)};
 
     return get_tls(text_host_port(&f->a, f->self.address, port), files, "/metrics", out, e);
 }
@@ -103,6 +103,8 @@ static int fetch_locksmith(struct fleet *f, const char *file, struct buf *out, s
     return r;
 }
 
+#define QUOTE(x)  #x
+#define TEXT(x)   QUOTE(x)
 #define JOB(name) name, "/metrics/" name
 
 /* The units name the sockets, so a fleet has them whichever release has written its settings. */
@@ -116,15 +118,21 @@ const struct scrape_page scrape_pages[SCRAPE_PAGES] = {
     {JOB("vulcand"), fetch_vulcand, NULL, "vulcand", .servers_only = true},
     {JOB("locksmith"), fetch_locksmith, "/run/update-engine/coordinator.conf", "locksmith"},
     {JOB("rkt-cri"), fetch_plain, "unix:/run/rkt-cri-metrics.sock", "kubernetes"},
-    {JOB("kube-apiserver"), fetch_kube, "kube-apiserver", "kubernetes", .servers_only = true},
-    {JOB("kubelet"), fetch_kube, "kubelet", "kubernetes", .servers_only = true},
+    {JOB("kube-apiserver"), fetch_kube, TEXT(PORT_KUBE_API), "kubernetes", .servers_only = true},
+    {JOB("kubelet"), fetch_kube, TEXT(PORT_KUBELET), "kubernetes"},
+    {JOB("kube-controller-manager"), fetch_kube, TEXT(PORT_KUBE_CONTROLLERS), KUBE_ADDONS, .servers_only = true},
+    {JOB("kube-scheduler"), fetch_kube, TEXT(PORT_KUBE_SCHEDULER), KUBE_ADDONS, .servers_only = true},
+    {JOB("csi"), fetch_plain, "unix:/run/stead-csi/metrics.sock", KUBE_ADDONS},
     {JOB("kube-proxy"), fetch_plain, LOOPBACK ":10249", "kubernetes"},
 };
 /* clang-format on */
 
 static bool applies(const struct scrape_page *p, const struct settings *s, const struct machine *m)
 {
-    return (!p->servers_only || m->role == ROLE_SERVER) &&
+    /* Without the addons, a worker has no right to its kubelet's page. */
+    const bool servers_only = p->servers_only || (p->fetch == fetch_kube && !s->kubernetes.addons);
+
+    return (!servers_only || m->role == ROLE_SERVER) &&
            (!p->service || settings_have_service(s, p->service));
 }
 

@@ -6,7 +6,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/address.h"
-#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/core/kube_rules.h"
 #include "fleet/machine/service.h"
 #include "fleet/network/move_files.h"
 #include "fleet/rights/ownership.h"
@@ -47,7 +47,7 @@ int move_check_address(const struct fleet *f, const struct machine *m, const cha
 
     if (r < 0 || !settings_have_kubernetes(&f->roster.settings))
         return r;
-    return kubernetes_check_address(address, e);
+    return kube_check_address(address, e);
 }
 
 /* Any machine can write these values, so they must not fill the task's arena. */

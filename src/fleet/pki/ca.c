@@ -20,7 +20,7 @@ static const char *new_name(struct fleet *f)
     return text_fmt(&f->a, "stead fleet %s CA %s", f->roster.settings.id, fleet_random_hex(f, 4));
 }
 
-int ca_new(struct fleet *f, const char **ret_key_pem, struct err *e)
+int ca_new(struct fleet *f, const char **ret_pem, const char **ret_key_pem, struct err *e)
 {
     if (fleet_now_s() < DATE_MIN_S)
         return err_say(e, ERR_CONFIG,
@@ -37,9 +37,9 @@ int ca_new(struct fleet *f, const char **ret_key_pem, struct err *e)
 
     if (r < 0)
         return err_set(e, r, "make a certificate authority");
-    f->roster.settings.ca = text_copy(&f->a, pem_encode(&f->a, PEM_LABEL_CERTIFICATE, der));
-    *ret_key_pem = text_fmt(&f->a, "%s%s", f->roster.settings.ca,
-                            text_copy(&f->a, pkey_pem(&f->a, key, PKEY_PKCS8)));
+    *ret_pem = text_copy(&f->a, pem_encode(&f->a, PEM_LABEL_CERTIFICATE, der));
+    *ret_key_pem =
+        text_fmt(&f->a, "%s%s", *ret_pem, text_copy(&f->a, pkey_pem(&f->a, key, PKEY_PKCS8)));
     return 0;
 }
 

@@ -11,9 +11,9 @@
 
 #define CA_KEY_FILE STATE_DIR "/ca-key.pem"
 
-/* Makes a CA, sets f->roster.settings.ca, and gives the key as the text of CA_KEY_FILE. Returns
+/* Makes a CA, and gives its certificate, alone and with the key as CA_KEY_FILE has it. Returns
  * ERR_CONFIG if the clock has evidently not been set. */
-int ca_new(struct fleet *f, const char **ret_key_pem, struct err *e);
+int ca_new(struct fleet *f, const char **ret_pem, const char **ret_key_pem, struct err *e);
 /* Signs this machine's requests with the key in CA_KEY_FILE. */
 cert_signer ca_sign_with_file;
 /* Gives vault the key in CA_KEY_FILE, and sets f->roster.settings.issuer. */

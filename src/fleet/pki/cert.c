@@ -107,6 +107,14 @@ static bool has_wanted_names(struct fleet *f, const struct identity *id, X509 *c
     return unwanted == 0;
 }
 
+/* Returns the settings whose lifetime of certificates says when this one is due. */
+static const struct settings *schedule_of(const struct fleet *f, const struct identity *id)
+{
+    static const struct settings yearly = {.cert_ttl_s = YEAR_S};
+
+    return id->yearly ? &yearly : &f->roster.settings;
+}
+
 static bool needs_renewal(struct fleet *f, const struct identity *id, X509 *fleet_ca, int64_t now_s)
 {
     cleanup_x509 X509 *kube_ca =
@@ -116,7 +124,7 @@ static bool needs_renewal(struct fleet *f, const struct identity *id, X509 *flee
 
     return !issuer || x509_read_file(identity_file(&f->a, id), &cert) < 0 ||
            X509_check_issued(issuer, cert) != X509_V_OK || lacks_address(f, id, cert) ||
-           identity_is_due(&f->roster.settings, x509_time_s(X509_get0_notBefore(cert)),
+           identity_is_due(schedule_of(f, id), x509_time_s(X509_get0_notBefore(cert)),
                            x509_time_s(X509_get0_notAfter(cert)), now_s);
 }
 
@@ -198,7 +206,7 @@ static const char *reason_to_keep(struct fleet *f, const struct identity *id, X5
         return NULL;
     if (!is_trusted(s, id, fresh))
         return "the old ones are kept, because this machine does not trust the CA of the new ones";
-    if (identity_may_replace(s, cert_validity(old), cert_validity(fresh), now_s))
+    if (identity_may_replace(schedule_of(f, id), cert_validity(old), cert_validity(fresh), now_s))
         return NULL;
     return text_fmt(
         &f->a, "the old ones are kept, because the clock of the active vault seems to be %s %s",
@@ -260,7 +268,8 @@ static int install(struct fleet *f, const struct identity *id, const char *key_t
     const int r = fleet_write_file(f, identity_file(&f->a, id),
                                    text_fmt(&f->a, "%s%s", cert_pem(f, cert), key_text),
                                    id->group ? 0640 : 0600, id->group, e);
-    return r < 0 || !id->reload ? r : reload(f, id->reload, e);
+    const char *unit = identity_reload(id, &f->roster.settings);
+    return r < 0 || !unit ? r : reload(f, unit, e);
 }
 
 static int request_other_names(struct fleet *f, struct json *keys, struct json *csrs, struct err *e)

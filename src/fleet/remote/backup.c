@@ -2,7 +2,6 @@
 
 #include <fnmatch.h>
 
-#include "base/base64.h"
 #include "base/file.h"
 #include "base/out_file.h"
 #include "fleet/backup/archive.h"
@@ -59,15 +58,13 @@ int backup_serve_piece(struct fleet *f, const struct request *rq, struct json **
         return r ?: err_say(e, ERR_USAGE, "this server has no backup");
     const char *path = text_fmt(rq->a, "%.*s/%s", (int)(slash - last), last, name);
     uint8_t *piece = arena_alloc(rq->a, PIECE_BYTES);
-    char *text = arena_alloc(rq->a, base64_encoded_len(PIECE_BYTES));
-    assert(piece && text);
+    assert(piece);
     cleanup_close int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     const ssize_t n =
         fd < 0 ? -1 : pread(fd, piece, PIECE_BYTES, json_get_i64(rq->body, "offset", -1));
     if (n < 0)
         return err_set(e, -errno, "read %s from within the agent's sandbox", path);
-    base64_encode(piece, (size_t)n, text);
-    json_set_cstr(*ret, "data", json_str(rq->a, slice_of(text, base64_encoded_len((size_t)n))));
+    *ret = text_object(rq->a, "data", text_base64(rq->a, slice_of(piece, (size_t)n)), NULL);
     return 0;
 }
 
@@ -82,7 +79,6 @@ static int fetch_piece(struct fleet *f, void *download, struct err *e)
 {
     struct download *d = download;
     cleanup_fleet struct fleet own;
-    size_t n = 0;
 
     fleet_init(&own);
     struct json *body = text_object(&own.a, "file", d->name, NULL), *response = NULL;
@@ -92,13 +88,11 @@ static int fetch_piece(struct fleet *f, void *download, struct err *e)
     int r = api_send(&own, &rq, &response, e);
     if (r < 0)
         return r;
-    const struct slice text = json_get_str(response, "data");
-    uint8_t *piece = arena_alloc(&own.a, base64_decoded_max(text.n));
-    assert(piece);
-    if (base64_decode(text, piece, &n) < 0 || n == 0)
+    const struct slice piece = text_member_base64(&own.a, response, "data");
+    if (piece.n == 0)
         return err_say(e, ERR_DATA_DAMAGED, "the server's %s is cut off", d->name);
-    d->offset += (int64_t)n;
-    r = file_write_fd(d->fd, slice_of(piece, n));
+    d->offset += (int64_t)piece.n;
+    r = file_write_fd(d->fd, piece);
     return r < 0 ? err_set(e, r, "write %s", d->name) : 0;
 }
 

@@ -7,7 +7,8 @@
 #include "fleet/remote/requests.h"
 #include "fleet/remote/session.h"
 
-#define UNIT "stead-remote@%s.service"
+#define UNIT      "stead-remote@%s.service"
+#define NODE_UNIT "stead-kubernetes@%s.service"
 /* The few lines of a command whose client has gone stay here until the next boot. */
 #define DIRECTORY       RUN_DIR "/remote/%s"
 #define ID_BYTES        ((size_t)8)
@@ -31,9 +32,15 @@ static bool is_allowed(const char *lines)
     return false;
 }
 
-int run_serve(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+/* Only servers, and no person, reach the unit that is not confined. */
+static const char *unit_of(const struct request *rq, const char *id)
 {
-    const char *lines = text_fmt(rq->a, "%s\n", text_member(rq->a, rq->body, "command"));
+    return text_fmt(rq->a, rq->caller ? NODE_UNIT : UNIT, id);
+}
+
+static int start(struct fleet *f, const struct request *rq, const char *lines, struct json **ret,
+                 struct err *e)
+{
     const char *id = fleet_random_hex(f, ID_BYTES), *dir = text_fmt(rq->a, DIRECTORY, id);
     const char *const files[][2] = {{"words", lines},
                                     {"input", text_member(rq->a, rq->body, "input")},
@@ -41,18 +48,32 @@ int run_serve(struct fleet *f, const struct request *rq, struct json **ret, stru
                                     {"stderr", ""},
                                     {"status", ""}};
 
-    if (!is_allowed(lines))
-        return err_say(e, ERR_USAGE, "a login is not enough for this command");
     int r = file_make_dirs(AT_FDCWD, dir, 0700);
     if (r < 0)
         return err_set(e, r, "make %s", dir);
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
         r = fleet_write_file(f, file_of(f, id, files[i][0]), files[i][1], 0600, NULL, e);
-    r = r ?: unit_do(f, UNIT_START, text_fmt(rq->a, UNIT, id), UNIT_WAIT_S, e);
+    r = r ?: unit_do(f, UNIT_START, unit_of(rq, id), UNIT_WAIT_S, e);
     if (r < 0)
         (void)file_remove_all(AT_FDCWD, dir);
     *ret = text_object(rq->a, "id", id, NULL);
     return r;
+}
+
+int run_serve(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *lines = text_fmt(rq->a, "%s\n", text_member(rq->a, rq->body, "command"));
+
+    if (!is_allowed(lines))
+        return err_say(e, ERR_USAGE, "a login is not enough for this command");
+    return start(f, rq, lines, ret, e);
+}
+
+int run_serve_node(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return start(f, rq,
+                 text_fmt(rq->a, "kubernetes\nnode\n%s\n", text_member(rq->a, rq->body, "action")),
+                 ret, e);
 }
 
 int run_serve_output(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
@@ -65,7 +86,7 @@ int run_serve_output(struct fleet *f, const struct request *rq, struct json **re
         return err_say(e, ERR_USAGE, "this is not the id of a command");
     const char *id = text_hex(rq->a, bytes);
     /* The files are read after this, so those of a unit that has ended are complete. */
-    const int running = unit_is_running(f, text_fmt(rq->a, UNIT, id), e);
+    const int running = unit_is_running(f, unit_of(rq, id), e);
     int r = MIN(running, 0) ?: fleet_read_file(f, file_of(f, id, "stderr"), &progress, e);
     /* With this code the client asks again, because its name may stand for several servers. */
     if (r == -ENOENT)
@@ -132,8 +153,19 @@ static void print_foreign(struct slice text, FILE *to)
 
 struct progress {
     const char *id;
-    int64_t offset, status; /* The status is negative until the command has ended. */
+    int64_t offset, status;     /* The status is negative until the command has ended. */
+    const struct machine *node; /* NULL for a person's command. */
 };
+
+static int ask(struct fleet *own, const struct fleet *f, const struct progress *p,
+               const struct json *body, struct json **ret, struct err *e)
+{
+    if (p->node)
+        return api_call(own, p->node, NODE_OUTPUT_ROUTE, body, POLL_TIMEOUT_MS, ret, e);
+    struct https_request rq = session_request(own, f->roster.machines, PEOPLE_PATH "output", body);
+    rq.timeout_ms = POLL_TIMEOUT_MS;
+    return api_send(own, &rq, ret, e);
+}
 
 /* Each poll is a task of its own, so that a long rollout takes no memory. */
 static int poll_output(struct fleet *f, void *progress, struct err *e)
@@ -144,9 +176,7 @@ static int poll_output(struct fleet *f, void *progress, struct err *e)
     fleet_init(&own);
     struct json *body = text_object(&own.a, "id", p->id, NULL), *response = NULL;
     json_set_cstr(body, "offset", json_i64(&own.a, p->offset));
-    struct https_request rq = session_request(&own, f->roster.machines, PEOPLE_PATH "output", body);
-    rq.timeout_ms = POLL_TIMEOUT_MS;
-    const int r = api_send(&own, &rq, &response, e);
+    const int r = ask(&own, f, p, body, &response, e);
     if (r < 0)
         return r;
     print_foreign(json_get_str(response, "stderr"), stderr);
@@ -155,9 +185,20 @@ static int poll_output(struct fleet *f, void *progress, struct err *e)
     p->status = json_get_i64(response, "status", -1);
     if (p->status >= 0) {
         json_set_cstr(body, "forget", json_bool(&own.a, true));
-        (void)api_send(&own, &rq, NULL, e);
+        (void)ask(&own, f, p, body, NULL, e);
     }
     return 0;
+}
+
+static int await(struct fleet *f, struct progress *p, struct err *e)
+{
+    int r = 0;
+
+    while (r == 0 && p->status < 0) {
+        poll(NULL, 0, POLL_MS);
+        r = fleet_retry(f, RESUME_WAIT_S, poll_output, p, e);
+    }
+    return r < 0 ? err_wrap(e, r, "the result is unknown") : (int)p->status;
 }
 
 int run_remotely(struct fleet *f, const struct command *c, const void *options, const char *key,
@@ -185,9 +226,25 @@ int run_remotely(struct fleet *f, const struct command *c, const void *options, 
                 "A server runs this, and goes on after Ctrl-C or a lost connection. Its log: stead "
                 "logs " UNIT "\n",
                 p.id);
-    while (r == 0 && p.status < 0) {
-        poll(NULL, 0, POLL_MS);
-        r = fleet_retry(f, RESUME_WAIT_S, poll_output, &p, e);
-    }
-    return r < 0 ? err_wrap(e, r, "the result is unknown") : (int)p.status;
+    return await(f, &p, e);
+}
+
+int run_on_node(struct fleet *f, const struct machine *m, const char *action, const char *input,
+                struct err *e)
+{
+    const struct json *body = text_object(&f->a, "action", action, "input", input, NULL);
+    struct json *started = NULL;
+    int r = api_call(f, m, NODE_RUN_ROUTE, body, API_TIMEOUT_MS, &started, e);
+
+    if (r == ERR_UNIMPLEMENTED)
+        return err_say(e, r, "it has an older release of stead: upgrade that first");
+    if (r < 0)
+        return m->role == ROLE_SERVER
+                   ? r
+                   : err_say(e, r, "%s; to go on without it, give --skip %s", e->msg, m->name);
+    r = await(
+        f,
+        &(struct progress){text_ascii(&f->a, json_get_str(started, "id"), 2 * ID_BYTES), 0, -1, m},
+        e);
+    return r > 0 ? err_say(e, ERR_CONFIG, "its part has failed, as shown above") : r;
 }

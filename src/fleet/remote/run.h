@@ -21,4 +21,12 @@ route_handler run_serve_output;
 int run_remotely(struct fleet *f, const struct command *c, const void *options, const char *key,
                  const char *value, struct err *e);
 
+/* In the same way, a server has another machine run `stead kubernetes node` with an "action". */
+#define NODE_RUN_ROUTE    "/v1/kubernetes/run"
+#define NODE_OUTPUT_ROUTE "/v1/kubernetes/output"
+route_handler run_serve_node;
+/* Prints the action's output. Returns 0, ERR_CONFIG if it has failed, or a failure of api.h. */
+int run_on_node(struct fleet *f, const struct machine *m, const char *action, const char *input,
+                struct err *e);
+
 #endif

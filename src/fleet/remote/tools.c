@@ -72,7 +72,9 @@ static int exec_kubectl(struct fleet *f, char **argv, struct err *e)
         refresh(f, &(struct probe){PORT_KUBE_API, "/readyz", "kube-ca.pem"});
     setenv("KUBECONFIG",
            logged_in ? session_file(f, "kubeconfig") : "/etc/stead/kubernetes/kube-admin.conf", 1);
-    return exec("kubectl", argv, e);
+    const char *own =
+        !logged_in && fleet_load(f, e) == 0 ? text_fmt(&f->a, "%s/kubectl", f->kubernetes_dir) : "";
+    return exec(access(own, X_OK) == 0 ? own : "kubectl", argv, e);
 }
 
 int tools_exec(char **argv, struct err *e)

@@ -309,6 +309,7 @@ static const struct {
     const char *name;
     int (*run)(struct world *w, struct host *h);
 } handlers[STEP_COUNT] = {
+    HANDLER(FETCH_KUBERNETES, NULL),
     HANDLER(BEGIN_FOUNDING, begin_founding),
     HANDLER(SIGN_CERTIFICATES, sign_certificates),
     HANDLER(SET_UP_ETCD, set_up_etcd),
@@ -343,6 +344,7 @@ static const struct {
     HANDLER(AWAIT_NODE, await_node),
     HANDLER(AWAIT_HEALTH, await_health),
     HANDLER(BECOME_MEMBER, become_member),
+    HANDLER(DRAIN, NULL),
     HANDLER(BE_REMOVED, be_removed),
     HANDLER(BEGIN_LEAVING, begin_leaving),
     HANDLER(STOP_SERVICES, stop_services),

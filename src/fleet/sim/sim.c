@@ -110,6 +110,7 @@ static void set_up(struct world *w)
                                     CERT_TTL_S,   w->life.manual_unseal,
                                     {"", "", ""}, .trust.required = w->life.attestation};
     json_add(w->settings.services, json_cstr(a, "flannel"));
+    w->settings.kubernetes.addons = w->life.kubernetes;
     if (w->life.kubernetes)
         json_add(w->settings.services, json_cstr(a, "kubernetes"));
     w->key_names[0] = "";

@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "crypto/signature.h"
-#include "http-client/http.h"
 
 #define CONNECT_MS 10000
 /* A server that sends less than this for so long has stalled. */
@@ -44,17 +43,16 @@ static int read_file(const char *path, struct http_download *d, struct err *e)
     return 0;
 }
 
-/* The signature protects a release, so plain http does no harm. */
-static int download(const char *url, struct http_download *d, struct err *e)
+int release_source_download(struct http_download *d, const struct http_redirect_rules *redirects,
+                            struct err *e)
 {
-    const struct http_session_conf conf = {.redirects = &http_redirects_download_insecure,
+    const struct http_session_conf conf = {.redirects = redirects,
                                            .user_agent = "stead/" STEAD_VERSION,
                                            .connect_ms = CONNECT_MS,
                                            .slow_bytes = SLOW_BYTES,
                                            .slow_s = SLOW_S};
     cleanup_http_session struct http_session *session = NULL;
 
-    d->url = url;
     return http_session_new(&conf, &session, e) ?: http_download_run(session, d, 1, NULL, e);
 }
 
@@ -66,7 +64,10 @@ static int fetch(struct fleet *f, const char *source, const char *name, struct h
     const bool remote = release_source_is_url(source);
 
     d->arena = &f->a;
-    const int r = remote ? download(place, d, e) : read_file(place, d, e);
+    d->url = place;
+    /* The signature protects a release, so plain http does no harm. */
+    const int r = remote ? release_source_download(d, &http_redirects_download_insecure, e)
+                         : read_file(place, d, e);
     /* A URL may hold a password, and the failure names its host. */
     return r < 0 ? err_wrap(e, r, "%s", remote ? name : place) : 0;
 }

@@ -10,7 +10,11 @@
 
 #include "fleet/fleet.h"
 #include "fleet/update/release.h"
+#include "http-client/http.h"
 
+/* Runs one download, and gives up on a server that stalls. It fails as http_download_run does. */
+int release_source_download(struct http_download *d, const struct http_redirect_rules *redirects,
+                            struct err *e);
 bool release_source_is_url(const char *source);
 /* Reads the manifest, and verifies it with the public key in key_file unless that is NULL. Returns
  * 0, a negated errno, ERR_MALFORMED, ERR_NOT_TRUSTED, or what http_download_run does. */

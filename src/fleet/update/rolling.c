@@ -159,8 +159,9 @@ int rolling_check_window(struct fleet *f, struct rolling *ro, struct err *e)
     if (step.action != TURN_CLOSED)
         return 0;
     const struct machine *m = &f->roster.machines[step.machine];
+    const bool resumes = ro->restarted && strcmp(ro->command, "upgrade") == 0;
     return err_say(e, ERR_CONFIG, "%s: type the command then%s%s, or give --now", why[m->role].msg,
-                   ro->restarted ? " with --from " : "", ro->restarted ? m->name : "");
+                   resumes ? " with --from " : "", resumes ? m->name : "");
 }
 
 /* Whose health counts, and whether the unseal keys are needed, was decided for the planned servers.

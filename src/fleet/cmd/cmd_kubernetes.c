@@ -1,0 +1,311 @@
+/* stead kubernetes, and its subcommands enable and upgrade. */
+#include "base/clock.h"
+#include "fleet/client/etcd.h"
+#include "fleet/client/vault.h"
+#include "fleet/cluster/access.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/cmd/command.h"
+#include "fleet/cmd/kubernetes_node.h"
+#include "fleet/config/apply.h"
+#include "fleet/core/kube_rules.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/programs.h"
+#include "fleet/kubernetes/secrets.h"
+#include "fleet/machine/found.h"
+#include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
+
+#define SUBCOMMANDS "enable|upgrade|database|drain"
+
+static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    return err_say(e, ERR_USAGE, "expected " SUBCOMMANDS "; 'stead kubernetes --help' has more");
+}
+
+const struct command command_kubernetes = {
+    "kubernetes",
+    SUBCOMMANDS,
+    "subcommands:\n"
+    "  enable    add Kubernetes to a running fleet\n"
+    "  upgrade   go to another version\n"
+    "  database  give a namespace's pods users of a database\n"
+    "  drain     evict this machine's pods before a reboot\n",
+    .n_arguments = 1,
+    .run = run_unknown,
+    .anywhere = true,
+};
+
+struct options {
+    char *source, **skip, **disable;
+    uint64_t drain_ns;
+    bool now;
+};
+
+#define COMMON_OPTIONS                                                                             \
+    OPT_STR("source", struct options, source, .arg = "URL",                                        \
+            .help = "a mirror of the official programs"),                                          \
+        OPT_LIST("skip", struct options, skip, .arg = "NAME,...",                                  \
+                 .help = "workers to leave until the command is typed again")
+
+struct change {
+    struct rolling ro;
+    struct settings wanted;
+    const char *action;
+    unsigned drain_s;
+};
+
+static int perform(struct fleet *f, struct rolling *ro, struct err *e)
+{
+    const struct change *c = container_of(ro, struct change, ro);
+
+    return kubernetes_node_run(f, ro->machine, c->action, &c->wanted, c->drain_s, e);
+}
+
+/* Makes the servers due, and for ROLE_WORKER also the workers that are not skipped. */
+static int select_machines(struct fleet *f, struct change *c, enum role least, struct err *e)
+{
+    const int r = rolling_lock(f, &c->ro, e) ?: rolling_prepare(f, &c->ro, e);
+
+    for (size_t i = 0; r == 0 && i < c->ro.view.n; i++) {
+        struct turn_machine *m = &c->ro.view.machines[i];
+        if (m->role == ROLE_SERVER && !m->due)
+            return err_say(e, ERR_CONFIG,
+                           "all servers have to take part, but %s is skipped or being removed",
+                           f->roster.machines[i].name);
+        m->due &= m->role >= least;
+    }
+    return r;
+}
+
+/* Unlike in a rolling restart, the machines need not be healthy: none is until it has had its turn.
+ */
+static int on_each(struct fleet *f, struct change *c, enum role least, const char *action,
+                   const char *text, struct err *e)
+{
+    int r = select_machines(f, c, least, e);
+
+    c->action = action;
+    for (struct turn_step step; r == 0 && (step = turn_next(&c->ro.view)).action != TURN_DONE;) {
+        c->ro.machine = &f->roster.machines[step.machine];
+        fprintf(stderr, "%s: %s\n", c->ro.machine->name, text);
+        r = rolling_lock(f, &c->ro, e) ?: perform(f, &c->ro, e);
+        turn_end(&c->ro.view, step.machine, true);
+    }
+    return r;
+}
+
+static int roll(struct fleet *f, struct change *c, enum role least, const char *action,
+                const char *what, struct err *e)
+{
+    c->action = action;
+    c->ro.what = what;
+    return select_machines(f, c, least, e) ?: rolling_run(f, &c->ro, e);
+}
+
+static int store(struct fleet *f, void *change, struct err *e)
+{
+    const struct change *c = change;
+    struct settings *s = &f->roster.settings;
+
+    etcd_disconnect(f);
+    const int r = registry_refresh(f, NULL, e);
+    s->services = c->wanted.services;
+    s->kubernetes = c->wanted.kubernetes;
+    return r ?: registry_put_settings(f, s, e) ?: registry_refresh(f, NULL, e);
+}
+
+/* This server reads the checksums, and has the programs when the others ask for them. */
+static int download(struct fleet *f, struct change *c, struct err *e)
+{
+    if (!c->wanted.kubernetes.release)
+        return 0;
+    fprintf(stderr, "%s: download Kubernetes to %s\n", f->self.name, c->wanted.kubernetes.dir);
+    f->roster.settings = c->wanted;
+    f->kubernetes_dir = c->wanted.kubernetes.dir;
+    return programs_fetch(f, NULL, e);
+}
+
+static int run_locked(struct fleet *f, const struct options *o, const char *which,
+                      int (*run)(struct fleet *f, const struct options *o, const char *which,
+                                 struct change *c, struct err *e),
+                      struct err *e)
+{
+    const unsigned drain_s = (unsigned)((o->drain_ns + NS_PER_S - 1) / NS_PER_S);
+    struct change c = {{"kubernetes", .skip = o->skip, .timeout_s = KUBE_START_WAIT_S + drain_s,
+                        .restart = perform},
+                       .drain_s = drain_s};
+    int r = fleet_load_member(f, ROLE_SERVER, e) ?: registry_refresh(f, NULL, e);
+
+    r = r ?: select_machines(f, &c, ROLE_WORKER, e);
+    c.wanted = f->roster.settings;
+    r = r ?: run(f, o, which, &c, e);
+    rolling_unlock(f, &c.ro);
+    return r;
+}
+
+static int choose_addons(struct fleet *f, const struct options *o, const char *which,
+                         struct settings *s, struct err *e)
+{
+    const struct settings old = *s;
+
+    if (!settings_have_kubernetes(s))
+        return kubernetes_want(f, which ?: KUBE_VERSION, o->source, o->disable, s, e);
+    const int r = kubernetes_want(f, which, o->source, o->disable, s, e);
+    if (r == 0 && strcmp(s->kubernetes.dir, old.kubernetes.dir) != 0)
+        return err_say(e, ERR_USAGE,
+                       "the fleet has Kubernetes in %s: leave the argument out, or type 'stead "
+                       "kubernetes upgrade'",
+                       old.kubernetes.dir);
+    if (r == 0 && old.kubernetes.addons &&
+        strcmp(s->kubernetes.disabled, old.kubernetes.disabled) != 0)
+        return err_say(e, ERR_USAGE, "--disable counts only the first time: leave it out");
+    return r;
+}
+
+/* Nothing of this is used until the settings are stored. */
+static int set_up_stores(struct fleet *f, struct change *c, const char *token, struct err *e)
+{
+    f->roster.settings = c->wanted;
+    f->vault_token = token;
+    int r = access_set_up_vault(f, e) ?: kubernetes_make_keys(f, e) ?: access_set_up_etcd(f, e);
+    f->vault_token = NULL;
+    roster_each_server (m, &f->roster)
+        r = r ?: access_grant_etcd(f, m, e);
+    c->wanted = f->roster.settings;
+    return r;
+}
+
+/* A day of Kubernetes' history would fill etcd's quota. */
+static int shorten_history(struct fleet *f, struct change *c, struct err *e)
+{
+    const struct config_change change = {CONFIG_ALL, "etcd.auto-compaction-retention", "1h"};
+    const char *text;
+    const int r = fleet_read_file(f, service_find("etcd")->path, &text, e);
+
+    if (r < 0 || *settings_config(&f->a, &c->wanted, ROLE_SERVER, change.key) ||
+        strcmp(standalone_etcd_setting(f, text, "auto-compaction-retention"), "24h") != 0)
+        return r;
+    fprintf(stderr, "stead config set %s %s\n", change.key, change.value);
+    rolling_unlock(f, &c->ro);
+    return MIN(config_apply(f, &change, &(struct rolling){.timeout_s = KUBE_START_WAIT_S}, e), 0);
+}
+
+static int add_nodes(struct fleet *f, void *ctx, struct err *e)
+{
+    int r = 0;
+
+    roster_each (m, &f->roster)
+        r = r ?: m->removing ? 0 : kubernetes_add_node(f, m, e);
+    return r;
+}
+
+/* No API server may write an encrypted Secret before all of them can read one. */
+static int begin_encrypting(struct fleet *f, struct change *c, struct err *e)
+{
+    if (!c->wanted.kubernetes.plain_writes)
+        return 0;
+    c->wanted.kubernetes.plain_writes = false;
+    return fleet_retry(f, KUBE_START_WAIT_S, store, c, e)
+               ?: on_each(f, c, ROLE_SERVER, "enable-api", "encrypt new Secrets", e);
+}
+
+static int enable(struct fleet *f, const struct options *o, const char *which, struct change *c,
+                  struct err *e)
+{
+    const bool first = !c->wanted.kubernetes.addons;
+    int r = choose_addons(f, o, which, &c->wanted, e) ?: kube_check_settings(&c->wanted, e);
+
+    if (r == 0 && first &&
+        (found_take_root_token(f, e) < 0 ||
+         (r = vault_call(f, "GET", "sys/audit", NULL, NULL, e)) == ERR_PERMISSION_DENIED))
+        return err_say(e, ERR_CONFIG, "this changes vault: set VAULT_TOKEN to a root token");
+    const char *token = f->vault_token;
+    r = r ?: download(f, c, e) ?: on_each(f, c, ROLE_WORKER, "prepare-enable", "get the programs, and check the machine", e);
+    if (r == 0 && first)
+        r = set_up_stores(f, c, token, e);
+    r = r ?: fleet_retry(f, KUBE_START_WAIT_S, store, c, e);
+    if (r < 0)
+        return r;
+    r = on_each(f, c, ROLE_SERVER, "enable-api", "start the API server", e)
+            ?: begin_encrypting(f, c, e);
+    r = r ?: kubernetes_set_up(f, NULL, e) ?: fleet_retry(f, KUBE_START_WAIT_S, add_nodes, NULL, e);
+    r = r ?: on_each(f, c, ROLE_WORKER, "enable-node", "start the Node", e);
+    if (r == 0 && kube_has_addon(&c->wanted, ADDON_ENCRYPTION)) {
+        (void)fputs("encrypt the stored Secrets with the current key\n", stderr);
+        r = secrets_rewrite(f, e);
+    }
+    r = r ?: shorten_history(f, c, e);
+    if (r < 0)
+        return err_say(e, r, "%s\nWhen that is mended, type the command again.", e->msg);
+    puts("Kubernetes runs; 'stead kubectl get nodes' shows it.");
+    return 0;
+}
+
+static int run_enable(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    if (args[0] && args[1])
+        return err_say(e, ERR_USAGE, "expected at most one VERSION or DIR");
+    return run_locked(f, options, args[0], enable, e);
+}
+
+static const struct opt enable_table[] = {
+    COMMON_OPTIONS,
+    OPT_LIST("disable", struct options, disable, .arg = "NAME,...", .help = "some of " ADDON_NAMES),
+    OPT_END,
+};
+
+const struct command command_kubernetes_enable = {
+    "kubernetes enable",
+    "[VERSION|DIR]",
+    "Adds Kubernetes to a running fleet, or the addons to a cluster of release 0.3. Type it on a "
+    "server, "
+    "with a root token in VAULT_TOKEN. If it is interrupted, type it again.\n",
+    COMMAND_OPTIONS(enable_table, struct options),
+    .n_arguments = -1,
+    .run = run_enable,
+    .exclusive = true,
+};
+
+/* No other program may be newer than any API server, so machines that join get the new version only
+ * after all of those have it. */
+static int upgrade(struct fleet *f, const struct options *o, const char *which, struct change *c,
+                   struct err *e)
+{
+    if (!c->wanted.kubernetes.addons)
+        return err_say(e, ERR_CONFIG, "type 'stead kubernetes enable' first");
+    c->ro.obeys_window = !o->now;
+    int r =
+        programs_choose(f, which, o->source, &c->wanted, e) ?: rolling_check_window(f, &c->ro, e);
+    r = r ?: download(f, c, e) ?: on_each(f, c, ROLE_WORKER, "prepare-upgrade", "get and check the programs", e);
+    r = r ?: roll(f, c, ROLE_SERVER, "upgrade-api", "the API server", e) ?: fleet_retry(f, KUBE_START_WAIT_S, store, c, e);
+    r = r ?: roll(f, c, ROLE_WORKER, "upgrade-node", "the Node", e);
+    if (r == 0)
+        printf("Kubernetes runs from %s%s.\n", c->wanted.kubernetes.dir,
+               o->skip ? ", except on the skipped workers" : "");
+    return r;
+}
+
+static int run_upgrade(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    return run_locked(f, options, args[0], upgrade, e);
+}
+
+static const struct opt upgrade_table[] = {
+    COMMON_OPTIONS,
+    OPT_DURATION("drain-timeout", struct options, drain_ns, .def = "10m", .max = 3600 * NS_PER_S,
+                 .help = "wait for one machine's pods; 0 evicts none"),
+    OPT_BOOL("now", struct options, now, .help = "ignore the maintenance window"),
+    OPT_END,
+};
+
+const struct command command_kubernetes_upgrade = {
+    "kubernetes upgrade",
+    "VERSION|DIR",
+    "Goes to another patch release or the next minor version: first the API servers, then each "
+    "drained "
+    "machine in turn. Type it on a server, and again after a failure.\n",
+    COMMAND_OPTIONS(upgrade_table, struct options),
+    .n_arguments = 1,
+    .run = run_upgrade,
+    .exclusive = true,
+};

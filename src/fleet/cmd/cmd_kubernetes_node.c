@@ -1,0 +1,248 @@
+/* What `stead kubernetes enable` and `upgrade` have each machine do, and the drain before a reboot.
+ */
+#include "fleet/cmd/kubernetes_node.h"
+
+#include "base/clock.h"
+#include "fleet/agent/reconcile.h"
+#include "fleet/client/unit.h"
+#include "fleet/cmd/command.h"
+#include "fleet/core/kube_rules.h"
+#include "fleet/kubernetes/drain.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/programs.h"
+#include "fleet/machine/service.h"
+#include "fleet/remote/run.h"
+
+#define API_UNIT "stead-kube-apiserver"
+
+struct task {
+    const char *dir;     /* Of the programs that the machine is to run. */
+    const char *old_dir; /* Of those that it runs, or "". */
+    unsigned drain_s;
+};
+
+static int prepare(struct fleet *f, const struct task *t, struct err *e)
+{
+    const char *from = "", *to = "";
+    int r = kubernetes_choose(f, t->dir, e) ?: service_check_all(f, e) ?: programs_fetch(f, NULL, e);
+
+    r = r ?: programs_version(f, t->dir, &to, e);
+    if (r < 0 || !*t->old_dir)
+        return r;
+    return programs_version(f, t->old_dir, &from, e)
+               ?: kube_check_upgrade(f->self.role, from, to, e);
+}
+
+static int use_dir(struct fleet *f, const char *dir, struct err *e)
+{
+    f->kubernetes_dir = dir;
+    return fleet_set_stage(f, f->stage, e) ?: service_set_up(f, service_find(KUBE_SETTINGS), e);
+}
+
+static int get_certificates(struct fleet *f, void *ctx, struct err *e)
+{
+    const int r = reconcile_roster(f, e);
+
+    if (r == 0 && !f->roster.settings.kubernetes.addons)
+        return err_say(e, ERR_UNAVAILABLE, "a server has not read the new settings yet");
+    return r ?: reconcile_certificates(f, e);
+}
+
+static int check_api(struct fleet *f, void *ctx, struct err *e)
+{
+    return kubernetes_check_api(f, &f->self, e);
+}
+
+static int restart(struct fleet *f, const char *unit, struct err *e)
+{
+    return unit_do(f, UNIT_RESTART, unit, KUBE_START_WAIT_S, e);
+}
+
+static int restart_api(struct fleet *f, const struct task *t, struct err *e)
+{
+    const int r = use_dir(f, t->dir, e) ?: restart(f, API_UNIT, e);
+
+    return r ?: fleet_retry(f, KUBE_START_WAIT_S, check_api, NULL, e);
+}
+
+/* The agent opens its proxy and the KMS socket when it starts. */
+static int enable_agent(struct fleet *f, const struct task *t, struct err *e)
+{
+    const int r = fleet_retry(f, UNIT_WAIT_S, get_certificates, NULL, e) ?: use_dir(f, t->dir, e);
+
+    return r ?: restart(f, "stead-fleet", e);
+}
+
+static int enable_api(struct fleet *f, const struct task *t, struct err *e)
+{
+    return enable_agent(f, t, e) ?: restart_api(f, t, e) ?: unit_enable(f, API_UNIT, e);
+}
+
+/* kubelet.yaml of release 0.3 stays as it is, so that cluster keeps its search domain. */
+static int restart_node(struct fleet *f, struct err *e)
+{
+    int r = 0;
+
+    for (const struct service *s = services; r == 0 && s->name; s++) {
+        if (!s->part_of || !service_applies(f, s))
+            continue;
+        if (s->path && (r = service_lost_settings(f, s, e)) > 0)
+            r = service_set_up(f, s, e);
+        if (r == 0 && s->unit && strcmp(s->unit, API_UNIT) != 0)
+            r = restart(f, s->unit, e) ?: unit_enable(f, s->unit, e);
+    }
+    return r ?: unit_reload(f, e) ?: kubernetes_await_node(f, NULL, e);
+}
+
+static int enable_node(struct fleet *f, const struct task *t, struct err *e)
+{
+    const int r = f->self.role == ROLE_WORKER ? enable_agent(f, t, e) : 0;
+
+    return r ?: restart(f, "stead-flanneld", e) ?: restart(f, "stead-skydns", e) ?: restart_node(f, e);
+}
+
+static int go_back(struct fleet *f, const struct task *t, struct err *e)
+{
+    struct err why = {0};
+
+    if (strcmp(t->dir, t->old_dir) == 0)
+        return ERR_CONFIG;
+    const int r = f->self.role == ROLE_SERVER ? restart_api(f, &(struct task){t->old_dir}, &why)
+                                              : use_dir(f, t->old_dir, &why) ?: restart_node(f, &why);
+    if (r < 0)
+        return err_say(e, ERR_CONFIG, "%s\nThe old programs fail too: %s", e->msg, why.msg);
+    return err_say(e, ERR_CONFIG, "%s\nIt runs the programs in %s again.", e->msg, t->old_dir);
+}
+
+static int upgrade_api(struct fleet *f, const struct task *t, struct err *e)
+{
+    return restart_api(f, t, e) < 0 ? go_back(f, t, e) : 0;
+}
+
+/* Returns ERR_UNAVAILABLE unless the Node reports that version, which may have a suffix. */
+static int check_version(struct fleet *f, void *version, struct err *e)
+{
+    struct json *node = NULL;
+    const int r = kubernetes_get_own_node(f, &node, e);
+    const char *runs =
+        text_member(&f->a, json_get(json_get(node, "status"), "nodeInfo"), "kubeletVersion");
+
+    if (r < 0 || slice_eq_str(slice_of(runs, strcspn(runs, "-+")), *(const char **)version))
+        return r;
+    return err_say(e, ERR_UNAVAILABLE, "its Node still reports %s", text_printable(&f->a, runs));
+}
+
+static int replace_programs(struct fleet *f, const struct task *t, struct err *e)
+{
+    const char *version = "";
+    int r = programs_version(f, t->dir, &version, e);
+
+    if (r < 0)
+        return r;
+    /* After a reboot, kubelet may be new although nothing else was checked. */
+    const bool current = check_version(f, &version, e) == 0;
+    cleanup_close int lock = current || !t->drain_s ? -1 : drain_begin(f, false, t->drain_s, e);
+    if (!current && t->drain_s && lock < 0)
+        return err_say(e, lock, "%s\nWith --drain-timeout=0, pods stay where they are.", e->msg);
+    r = use_dir(f, t->dir, e) ?: restart_node(f, e);
+    r = r ?: fleet_retry(f, KUBE_START_WAIT_S, check_version, &version, e);
+    return r < 0 ? go_back(f, t, e) : programs_remove_others(f, e);
+}
+
+static int uncordon(struct fleet *f, void *ctx, struct err *e)
+{
+    return drain_end_if_due(f, e) ?: drain_check_ended(e);
+}
+
+static int upgrade_node(struct fleet *f, const struct task *t, struct err *e)
+{
+    return replace_programs(f, t, e) ?: fleet_retry(f, KUBE_START_WAIT_S, uncordon, NULL, e);
+}
+
+static const struct action {
+    const char *name;
+    int (*run)(struct fleet *f, const struct task *t, struct err *e);
+    bool keeps_programs; /* A machine that runs Kubernetes already stays with its directory. */
+} actions[] = {
+    {"prepare-enable", prepare, true},  {"enable-api", enable_api, true},
+    {"enable-node", enable_node, true}, {"prepare-upgrade", prepare},
+    {"upgrade-api", upgrade_api},       {"upgrade-node", upgrade_node},
+};
+
+static int perform(const char *name, const char *input, struct err *e)
+{
+    cleanup_fleet struct fleet f;
+    struct json *request = NULL;
+    struct task t = {"", ""};
+
+    fleet_init(&f);
+    int r = fleet_load_member(&f, ROLE_WORKER, e) ?: kubernetes_dir_in_use(&f, &t.old_dir, e);
+    r = r ?: json_parse_object(&f.a, slice_str(input), &request, e);
+    r = r ?: settings_read(&f.a, json_get(request, "settings"), &f.roster.settings, e);
+    t.drain_s = (unsigned)json_get_i64(request, "drain_s", 0);
+    for (const struct action *a = actions; r == 0 && a < actions + ARRAY_LEN(actions); a++) {
+        t.dir = a->keeps_programs && *t.old_dir ? t.old_dir : f.roster.settings.kubernetes.dir;
+        if (strcmp(a->name, name) == 0)
+            return a->run(&f, &t, e);
+    }
+    return r ?: err_say(e, ERR_USAGE, "this release has no such action");
+}
+
+int kubernetes_node_run(struct fleet *f, const struct machine *m, const char *action,
+                        const struct settings *wanted, unsigned drain_s, struct err *e)
+{
+    struct json *request = json_obj(&f->a);
+
+    json_set_cstr(request, "settings", settings_json(&f->a, wanted));
+    json_set_cstr(request, "drain_s", json_i64(&f->a, drain_s));
+    const char *input = text_copy(&f->a, json_text(&f->a, request));
+    /* The command holds this server's lock. */
+    const int r = strcmp(m->name, f->self.name) == 0 ? perform(action, input, e)
+                                                     : run_on_node(f, m, action, input, e);
+    return r < 0 ? err_wrap(e, r == ERR_USAGE ? ERR_CONFIG : r, "%s", m->name) : 0;
+}
+
+static int run_node(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const char *input;
+
+    return fleet_read_file(f, "input", &input, e) ?: perform(args[0], input, e);
+}
+
+const struct command command_kubernetes_node = {
+    "kubernetes node",
+    "ACTION",
+    "Performs this machine's part of 'enable' or 'upgrade'. The unit stead-kubernetes@ runs it.\n",
+    .n_arguments = 1,
+    .run = run_node,
+    .exclusive = true,
+};
+
+struct drain_options {
+    uint64_t timeout_ns;
+};
+
+static const struct opt drain_table[] = {
+    OPT_DURATION("timeout", struct drain_options, timeout_ns, .def = "10m", .max = 3600 * NS_PER_S,
+                 .help = "give up after this long"),
+    OPT_END,
+};
+
+static int run_drain(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct drain_options *o = options;
+    const int r = fleet_load(f, e);
+
+    if (r < 0 || f->stage != STAGE_MEMBER || !f->roster.settings.kubernetes.addons)
+        return r;
+    return drain_and_hold(f, false, (unsigned)(o->timeout_ns / NS_PER_S), e);
+}
+
+const struct command command_kubernetes_drain = {
+    "kubernetes drain",
+    .help = "Evicts this machine's pods, within their disruption budgets. The Node is cordoned "
+            "until the "
+            "next boot, or for ten minutes. locksmithd runs this before a reboot.\n",
+    COMMAND_OPTIONS(drain_table, struct drain_options),
+    .run = run_drain,
+};

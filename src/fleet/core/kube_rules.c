@@ -1,0 +1,94 @@
+#include "fleet/core/kube_rules.h"
+
+#include "fleet/core/names.h"
+#include "fleet/core/pod_network.h"
+
+/* Kubernetes' clients look for a new certificate every five minutes, and are refused once the one
+ * of their connection has expired. A renewal leaves two thirds of this. */
+#define CERT_TTL_MIN_S 600
+
+#define ALL_SERVICES KUBE_SERVICES "," KUBE_SERVICES_V6
+
+bool kube_has_addon(const struct settings *s, const char *name)
+{
+    return s->kubernetes.addons && !names_have(s->kubernetes.disabled, name);
+}
+
+int kube_minor(const char *version)
+{
+    char minor[4];
+    int n = 0;
+
+    if (sscanf(version, "v1.%3[0-9].%*3[0-9]%n", minor, &n) != 1 || !n || version[n])
+        return -1;
+    return (int)strtol(minor, NULL, 10);
+}
+
+int kube_check_upgrade(enum role role, const char *from, const char *to, struct err *e)
+{
+    const int step = kube_minor(to) - kube_minor(from);
+
+    assert(kube_minor(from) >= 0 && kube_minor(to) >= 0);
+    if (step < 0)
+        return err_say(e, ERR_CONFIG, "Kubernetes cannot go back from %s to %s", from, to);
+    /* A worker that has missed an upgrade stores nothing that needs the versions between. */
+    if (step > 1 && role == ROLE_SERVER)
+        return err_say(e, ERR_CONFIG,
+                       "Kubernetes cannot skip a minor version: go from %s to a v1.%d first", from,
+                       kube_minor(from) + 1);
+    return 0;
+}
+
+const char *kube_service_networks(const struct settings *s)
+{
+    static const char *const networks[2][2] = {
+        {KUBE_SERVICES, ALL_SERVICES}, {KUBE_SERVICES_V6, KUBE_SERVICES_V6 "," KUBE_SERVICES}};
+
+    return networks[pod_network_family(s->pod_network) == AF_INET6]
+                   [strchr(s->pod_network, ',') != NULL];
+}
+
+static bool overlaps_services(const struct settings *s, int family)
+{
+    const struct cidr pods = pod_network_of(s->pod_network, family);
+    const struct cidr services = pod_network_of(ALL_SERVICES, family);
+
+    return pods.ip.family && cidr_overlaps(&pods, &services);
+}
+
+int kube_check_settings(const struct settings *s, struct err *e)
+{
+    if (!settings_have_service(s, "flannel") || !settings_have_service(s, "skydns"))
+        return err_say(e, ERR_USAGE,
+                       "Kubernetes needs flannel and skydns among the fleet's --services");
+    if (s->cert_ttl_s < CERT_TTL_MIN_S)
+        return err_say(e, ERR_USAGE, "Kubernetes needs a --cert-ttl of at least %dm",
+                       CERT_TTL_MIN_S / 60);
+    if (overlaps_services(s, AF_INET) || overlaps_services(s, AF_INET6))
+        return err_say(e, ERR_USAGE,
+                       "--pod-network overlaps the network of Kubernetes' services, %s",
+                       kube_service_networks(s));
+    return 0;
+}
+
+int kube_check_address(const char *address, struct err *e)
+{
+    if (pod_network_contains(ALL_SERVICES, address))
+        return err_say(e, ERR_USAGE, "%s is in the network of Kubernetes' services, " ALL_SERVICES,
+                       address);
+    return 0;
+}
+
+bool kube_must_evict(const struct json *pod, bool for_good)
+{
+    const struct slice phase = json_get_str(json_get(pod, "status"), "phase");
+
+    if (slice_eq_str(phase, "Succeeded") || slice_eq_str(phase, "Failed"))
+        return false;
+    json_each (owner, json_get(json_get(pod, "metadata"), "ownerReferences")) {
+        const struct slice kind = json_get_str(owner, "kind");
+        if (json_get_bool(owner, "controller", false))
+            return !slice_eq_str(kind, "DaemonSet") && !slice_eq_str(kind, "Node");
+    }
+    return for_good;
+}

@@ -1,0 +1,36 @@
+/*
+ * kube_rules: decisions about a fleet's Kubernetes. The module is pure.
+ */
+#ifndef FLEET_KUBE_RULES_H
+#define FLEET_KUBE_RULES_H
+
+#include "fleet/core/roster.h"
+
+/* The addons that can be disabled. */
+#define ADDON_ENCRYPTION "encryption"
+#define ADDON_METRICS    "metrics-server"
+#define ADDON_POD_RIGHTS "pod-security"
+#define ADDON_VAULT      "vault-login"
+#define ADDON_NAMES      ADDON_ENCRYPTION "," ADDON_METRICS "," ADDON_POD_RIGHTS "," ADDON_VAULT
+
+bool kube_has_addon(const struct settings *s, const char *name);
+
+/* Returns the minor number of a release such as "v1.34.3", or -1 for any other text. */
+int kube_minor(const char *version);
+/* Decides by Kubernetes' "Version Skew Policy" whether a machine may go from one release to the
+ * other. Returns 0 or ERR_CONFIG. */
+int kube_check_upgrade(enum role role, const char *from, const char *to, struct err *e);
+
+/* Returns the networks of services, which have the families of the pods' networks in their order.
+ */
+const char *kube_service_networks(const struct settings *s);
+/* Returns 0, or ERR_USAGE if Kubernetes cannot run with these settings. */
+int kube_check_settings(const struct settings *s, struct err *e);
+/* Returns ERR_USAGE for an address of the services' networks, where it could pass for a service. */
+int kube_check_address(const char *address, struct err *e);
+
+/* Whether a drain has to evict this Pod. One without a controller would be lost, so it stays unless
+ * the machine leaves for good. */
+bool kube_must_evict(const struct json *pod, bool for_good);
+
+#endif

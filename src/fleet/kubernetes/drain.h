@@ -1,0 +1,26 @@
+/*
+ * drain: a machine evicts its own pods, within their disruption budgets.
+ *
+ * A file records that the fleet, and not the operator, has cordoned the Node. The agent uncordons
+ * it as soon as no task has the lock and no reboot is expected, so no failure leaves it cordoned.
+ */
+#ifndef FLEET_KUBERNETES_DRAIN_H
+#define FLEET_KUBERNETES_DRAIN_H
+
+#include "fleet/machine/plan.h"
+
+#define DRAIN_WAIT_S 600
+
+/* Cordons the Node, and waits up to timeout_s until the pods of kube_must_evict have ended. It does
+ * neither in a fleet of one machine. Returns the lock's descriptor, which the caller closes, or
+ * ERR_CONFIG with the pod or the failure that is in the way. */
+int drain_begin(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e);
+/* The same, and the Node stays cordoned until the next boot, or for ten minutes without one. */
+int drain_and_hold(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e);
+/* Uncordons the Node if that is due. Returns 0 or a failure of kubernetes_request. */
+int drain_end_if_due(struct fleet *f, struct err *e);
+/* Returns ERR_UNAVAILABLE while the fleet has the Node cordoned. */
+int drain_check_ended(struct err *e);
+int drain_forget(struct err *e);
+
+#endif

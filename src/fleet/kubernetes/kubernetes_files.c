@@ -1,0 +1,276 @@
+/* The settings, kubeconfigs and keys that Kubernetes' programs read. */
+#include "fleet/kubernetes/kubernetes.h"
+
+#include <glob.h>
+
+#include "crypto/pkey.h"
+#include "fleet/client/host.h"
+#include "fleet/client/unit.h"
+#include "fleet/core/kube_rules.h"
+#include "fleet/kubernetes/drain.h"
+#include "fleet/kubernetes/secrets.h"
+#include "fleet/machine/service.h"
+#include "fleet/pki/cert.h"
+#include "fleet/trust/prover.h"
+
+#define PEM(name) PKI_DIR "/" name ".pem"
+#define API_URL   "https://" LOOPBACK ":2393"
+static_assert(PORT_KUBE_PROXY == 2393, "API_URL names the proxy's port");
+
+#define KUBECONFIG_DIR   "/etc/stead/kubernetes"
+#define ROOT_KUBECONFIG  "/root/.kube/config"
+#define ADMIN_KUBECONFIG KUBECONFIG_DIR "/kube-admin.conf"
+#define NETWORK_DIR      "/etc/cni/net.d"
+#define NETWORK_FILE     NETWORK_DIR "/10-pods.conflist"
+#define ACCOUNT_KEY_FILE PEM("kube-accounts")
+#define SIGNER_FILE      PEM("kube-signer")
+#define ALL_CAS_FILE     PEM("kube-cas") /* It has the signer's certificate too. */
+#define ENCRYPTION_FILE  KUBECONFIG_DIR "/encryption.yaml"
+#define KNOWN_CAS_FILE   RUN_DIR "/kube-apiserver-cas"
+#define RESOLVED_FILE    "/run/systemd/resolve/resolv.conf"
+
+static const char *const kubeconfigs[] = {"kube-admin", "kube-controller-manager", "kube-scheduler",
+                                          "kubelet", "kube-proxy"};
+
+/* The name is that of rkt's network, so that both kinds of pods share the addresses' leases. */
+static const char network[] = "{\"cniVersion\": \"1.0.0\", \"name\": \"pods\", \"plugins\": [\n"
+                              "  {\"type\": \"flannel\", \"delegate\": {\"isDefaultGateway\": "
+                              "true, \"hairpinMode\": true}}]}\n";
+
+/* Their order says only which of them issues. */
+static bool has_same_cas(struct fleet *f, const char *known, const char *now)
+{
+    cleanup_x509_chain STACK_OF(X509) *cas = x509_read_chain_pem(slice_str(now));
+    bool same = strlen(known) == strlen(now);
+
+    for (int i = 0; i < sk_X509_num(cas); i++)
+        same &= strstr(known, cert_pem(f, sk_X509_value(cas, i))) != NULL;
+    return same;
+}
+
+int kubernetes_follow_cas(struct fleet *f, struct err *e)
+{
+    const char *known, *now = f->roster.settings.ca;
+
+    if (!settings_have_kubernetes(&f->roster.settings))
+        return 0;
+    int r = fleet_read_file(f, KNOWN_CAS_FILE, &known, e);
+    if (r == 0 && !has_same_cas(f, known, now))
+        r = unit_queue(f, UNIT_TRY_RESTART, "stead-kube-apiserver", e);
+    return r < 0 && r != -ENOENT ? r : fleet_write_file(f, KNOWN_CAS_FILE, now, 0600, NULL, e);
+}
+
+/* The vault of a server that joins may still be sealed. */
+static int write_keys(struct fleet *f, struct err *e)
+{
+    const struct settings *s = &f->roster.settings;
+    cleanup_pkey EVP_PKEY *key = NULL;
+    struct json *keys = NULL;
+    int r = secrets_get_keys(f, &keys, e);
+
+    if (r < 0 && roster_count_servers(&f->roster) > 1)
+        r = prover_call_servers(f, "/v1/account-key", NULL, &keys, e);
+    const char *pem = text_member(&f->a, keys, "key"), *cert = "";
+    if (r == 0 && pkey_read_private_pem(slice_str(pem), &key) < 0)
+        return err_say(e, ERR_MALFORMED, "vault holds no key for service accounts");
+    r = r ?: fleet_write_file(f, ACCOUNT_KEY_FILE, pem, 0640, KUBE_USER, e);
+    if (r < 0 || !s->kubernetes.addons)
+        return r;
+    r = fleet_write_file(f, SIGNER_FILE, text_member(&f->a, keys, "signer"), 0640, KUBE_USER, e)
+            ?: cert_read_public(f, SIGNER_FILE, &cert, e);
+    return r
+               ?: fleet_write_file(f, ALL_CAS_FILE, text_fmt(&f->a, "%s%s", s->kubernetes.ca, cert),
+                                   0644, NULL, e);
+}
+
+int kubernetes_dir_in_use(struct fleet *f, const char **ret, struct err *e)
+{
+    const char *text = "";
+    const int r =
+        *f->kubernetes_dir ? fleet_read_file(f, service_find(KUBE_SETTINGS)->path, &text, e) : 0;
+    const struct slice dir =
+        slice_trim(merge_get(MERGE_ENV, slice_str(text), SLICE_LIT("KUBERNETES_BIN")), "\"' \r\n");
+
+    *ret = dir.n ? text_copy(&f->a, dir) : f->kubernetes_dir;
+    return r == -ENOENT ? 0 : r;
+}
+
+/* Returns the line, unless the operator's text sets its key. */
+static const char *by_default(enum merge_format format, const char *original, const char *line)
+{
+    return merge_has_key(format, slice_str(original), slice_of(line, strcspn(line, "=:"))) ? ""
+                                                                                           : line;
+}
+
+/* clang-format off */
+/* Both programs serve metrics with the API server's certificate, which their user can read anyway. */
+#define SERVING_FLAGS(port, name) \
+    "--secure-port=" #port " --bind-address=%s --tls-cert-file=" PEM("kube-apiserver") " --tls-private-key-file=" PEM("kube-apiserver") \
+    " --authentication-kubeconfig=" KUBECONFIG_DIR "/" name ".conf --authorization-kubeconfig=" KUBECONFIG_DIR "/" name ".conf" \
+    " --authentication-skip-lookup --client-ca-file=" ALL_CAS_FILE
+
+/* Only the API server's own certificate may speak for a user, and none from the signer. */
+static const char *server_flags(struct fleet *f)
+{
+    return text_fmt(&f->a,
+        "KUBE_APISERVER_FLAGS=\"--client-ca-file=" ALL_CAS_FILE
+        " --kubelet-client-certificate=" PEM("kube-exec") " --kubelet-client-key=" PEM("kube-exec")
+        " --proxy-client-cert-file=" PEM("kube-apiserver") " --proxy-client-key-file=" PEM("kube-apiserver")
+        " --requestheader-client-ca-file=" KUBE_CA_FILE " --requestheader-allowed-names=" KUBE_API_COMMON_NAME
+        " --requestheader-username-headers=X-Remote-User --requestheader-group-headers=X-Remote-Group"
+        " --requestheader-extra-headers-prefix=X-Remote-Extra- --enable-aggregator-routing%s\"\n"
+        "KUBE_CONTROLLER_MANAGER_FLAGS=\"" SERVING_FLAGS(10257, "kube-controller-manager") " --root-ca-file=" ALL_CAS_FILE
+        " --cluster-signing-cert-file=" SIGNER_FILE " --cluster-signing-key-file=" SIGNER_FILE "\"\n"
+        "KUBE_SCHEDULER_FLAGS=\"" SERVING_FLAGS(10259, "kube-scheduler") "\"\n"
+        "CSI_FLAGS=--provisioner-cert=" PEM("kube-provisioner") "\n",
+        kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION) ? " --encryption-provider-config=" ENCRYPTION_FILE : "",
+        f->self.address, f->self.address);
+}
+
+/* A Node's podCIDR cannot change, so its subnet is kept until the machine is removed. */
+static const char *node_flags(struct fleet *f, const char *original)
+{
+    const char *other = strchr(f->roster.settings.pod_network, ',') ? host_other_address(f) : "";
+
+    return text_fmt(&f->a,
+        "KUBELET_FLAGS=\"--tls-cert-file=" PEM("kubelet-server") " --tls-private-key-file=" PEM("kubelet-server") "%s\"\n"
+        "FLANNELD_SUBNET_LEASE_TTL=87600h\n"
+        "%s"
+        "FLANNELD_NETWORK_POLICY_CAFILE=" KUBE_CA_FILE "\n"
+        "FLANNELD_NETWORK_POLICY_CERTFILE=" PEM("kube-flannel") "\n"
+        "FLANNELD_NETWORK_POLICY_KEYFILE=" PEM("kube-flannel") "\n"
+        "FLANNELD_NETWORK_POLICY_NODE=%s\n",
+        *other ? text_fmt(&f->a, " --node-ip=%s,%s", f->self.address, other) : "",
+        by_default(MERGE_ENV, original, "FLANNELD_NETWORK_POLICY_API=" API_URL "\n"), f->self.name);
+}
+
+const char *kubernetes_settings(struct fleet *f, const char *original)
+{
+    const struct settings *s = &f->roster.settings;
+    const bool addons = s->kubernetes.addons;
+
+    return text_fmt(&f->a,
+        "KUBERNETES_BIN=%s\n"
+        "NODE_NAME=%s\n"
+        "NODE_ADDRESS=%s\n"
+        "POD_NETWORK=%s\n"
+        "SERVICE_NETWORK=%s\n"
+        "KUBE_ARGUMENTS=\"-kube-api " API_URL " -kube-ca-cert " KUBE_CA_FILE " -kube-cert " PEM("kube-skydns")
+        " -kube-key " PEM("kube-skydns") "%s\"\n"
+        "%s%s",
+        f->kubernetes_dir, f->self.name, f->self.address, s->pod_network, kube_service_networks(s),
+        addons ? " -kube-domain cluster.local" : "", addons ? node_flags(f, original) : "",
+        addons && f->self.role == ROLE_SERVER ? server_flags(f) : "");
+}
+
+/* Pods cannot reach the stub of systemd-resolved. They get no swap, so the machine may have some. */
+const char *kubernetes_kubelet_settings(struct fleet *f, const char *original)
+{
+    const bool addons = f->roster.settings.kubernetes.addons;
+
+    return text_fmt(&f->a,
+        "apiVersion: kubelet.config.k8s.io/v1beta1\n"
+        "kind: KubeletConfiguration\n"
+        "containerRuntimeEndpoint: unix:///run/rkt/cri.sock\n"
+        "address: \"%s\"\n"
+        "tlsCertFile: " PEM("kubelet") "\n"
+        "tlsPrivateKeyFile: " PEM("kubelet") "\n"
+        "authentication: {x509: {clientCAFile: " KUBE_CA_FILE "}}\n"
+        "clusterDNS: [\"%s\"]\n"
+        "%s%s%s", f->self.address, f->self.address,
+        by_default(MERGE_YAML, original, addons ? "clusterDomain: cluster.local\n" : "clusterDomain: skydns.local\n"),
+        by_default(MERGE_YAML, original, "failSwapOn: false\n"),
+        access(RESOLVED_FILE, F_OK) == 0 ? by_default(MERGE_YAML, original, "resolvConf: " RESOLVED_FILE "\n") : "");
+}
+
+/* The first provider writes, and both read. */
+static const char *encryption_settings(struct fleet *f)
+{
+    const char *const providers[] = {"{kms: {apiVersion: v2, name: vault, endpoint: \"unix://" KMS_SOCKET "\", timeout: 20s}}",
+                                     "{identity: {}}"};
+    const bool plain = f->roster.settings.kubernetes.plain_writes;
+
+    return text_fmt(&f->a,
+        "apiVersion: apiserver.config.k8s.io/v1\n"
+        "kind: EncryptionConfiguration\n"
+        "resources: [{resources: [secrets], providers: [%s, %s]}]\n", providers[plain], providers[!plain]);
+}
+
+/* It names the certificate's file, so that a client finds each new one. */
+static const char *kubeconfig(struct fleet *f, const struct identity *id)
+{
+    const char *file = identity_file(&f->a, id);
+
+    return text_fmt(&f->a,
+        "apiVersion: v1\n"
+        "kind: Config\n"
+        "current-context: stead\n"
+        "contexts: [{name: stead, context: {cluster: stead, user: %s}}]\n"
+        "clusters: [{name: stead, cluster: {server: \"" API_URL "\", certificate-authority: " KUBE_CA_FILE "}}]\n"
+        "users: [{name: %s, user: {client-certificate: %s, client-key: %s}}]\n",
+        id->name, id->name, file, file);
+}
+/* clang-format on */
+
+static const char *kubeconfig_file(struct fleet *f, const char *name)
+{
+    return text_fmt(&f->a, KUBECONFIG_DIR "/%s.conf", name);
+}
+
+int kubernetes_check_network(struct err *e)
+{
+    glob_t found = {0};
+    int r = 0;
+
+    if (glob(NETWORK_DIR "/*.{conf,conflist,json}", GLOB_BRACE, NULL, &found) == 0)
+        for (size_t i = 0; r == 0 && i < found.gl_pathc; i++)
+            if (strcmp(found.gl_pathv[i], NETWORK_FILE) < 0)
+                r = err_say(e, ERR_CONFIG,
+                            "%s comes before " NETWORK_FILE
+                            ", so Kubernetes' pods do not use the fleet's network",
+                            found.gl_pathv[i]);
+    globfree(&found);
+    return r;
+}
+
+int kubernetes_write_files(struct fleet *f, struct err *e)
+{
+    int r = fleet_make_dir(KUBECONFIG_DIR, 0755, e) ?: fleet_make_dir(NETWORK_DIR, 0755, e);
+    struct err other = {0};
+
+    if (kubernetes_check_network(&other) < 0)
+        fprintf(stderr, "    warning: %s\n", other.msg);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(kubeconfigs); i++) {
+        const struct identity *id = identity_find(kubeconfigs[i]);
+        if (identity_applies(id, &f->roster.settings, &f->self))
+            r = fleet_write_file(f, kubeconfig_file(f, id->name), kubeconfig(f, id), 0644, NULL, e);
+    }
+    if (r == 0 && access(NETWORK_FILE, F_OK) < 0)
+        r = fleet_write_file(f, NETWORK_FILE, network, 0644, NULL, e);
+    if (r < 0 || f->self.role != ROLE_SERVER)
+        return r;
+    r = write_keys(f, e) ?: fleet_make_dir("/root/.kube", 0700, e);
+    if (r == 0 && kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION))
+        r = fleet_write_file(f, ENCRYPTION_FILE, encryption_settings(f), 0644, NULL, e);
+    if (r == 0 && symlink(ADMIN_KUBECONFIG, ROOT_KUBECONFIG) < 0 && errno != EEXIST)
+        return err_set(e, -errno, "make the link " ROOT_KUBECONFIG);
+    return r;
+}
+
+/* The network's file stays, because the pods that still run are stopped with it. */
+int kubernetes_remove_files(struct fleet *f, struct err *e)
+{
+    char target[sizeof ADMIN_KUBECONFIG + 1] = "";
+    static const char *const files[] = {ACCOUNT_KEY_FILE, SIGNER_FILE, ALL_CAS_FILE,
+                                        ENCRYPTION_FILE};
+    int r = drain_forget(e);
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
+        r = fleet_remove_file(files[i], e);
+    if (r == 0 && readlink(ROOT_KUBECONFIG, target, sizeof target - 1) > 0 &&
+        strcmp(target, ADMIN_KUBECONFIG) == 0)
+        r = fleet_remove_file(ROOT_KUBECONFIG, e);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(kubeconfigs); i++)
+        r = fleet_remove_file(kubeconfig_file(f, kubeconfigs[i]), e);
+    return r;
+}

@@ -1,0 +1,66 @@
+# Only a cluster's administrator may ask for more than the "baseline" of the Pod Security Standards. The policy judges whoever writes
+# a pod or a template, so an administrator's chart installs unchanged. The controllers only copy templates that have passed.
+# A namespace that has the label of Pod Security Admission is left to that.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: stead-pod-security}
+spec:
+  matchConstraints:
+    namespaceSelector:
+      matchExpressions: [{key: pod-security.kubernetes.io/enforce, operator: DoesNotExist}]
+    resourceRules:
+    - apiGroups: ["", apps, batch]
+      apiVersions: ["*"]
+      operations: [CREATE, UPDATE]
+      resources: [pods, pods/ephemeralcontainers, replicationcontrollers, replicasets, deployments, statefulsets, daemonsets, jobs, cronjobs]
+  matchConditions:
+  - name: untrusted
+    expression: >-
+      !request.userInfo.groups.exists(g, g in ['system:serviceaccounts:kube-system', 'system:nodes']) &&
+      !authorizer.group('*').resource('*').check('*').allowed()
+  variables:
+  # The new pod or template, and after an update the old one.
+  - name: pods
+    expression: >-
+      [object, oldObject].filter(o, o != null).map(o, o.spec.?jobTemplate.spec.template.orValue(o.spec.?template.orValue(o)))
+  - {name: spec, expression: "variables.pods[0].spec"}
+  - name: profiles
+    expression: >-
+      variables.pods.map(p, p.?metadata.?annotations.orValue({})).map(a,
+        a.filter(k, k.startsWith('container.apparmor.security.beta.kubernetes.io/') && a[k] == 'unconfined'))
+  - name: containers
+    expression: "variables.spec.containers + variables.spec.?initContainers.orValue([]) + variables.spec.?ephemeralContainers.orValue([])"
+  - name: contexts
+    expression: "(variables.containers + [variables.spec]).filter(c, has(c.securityContext)).map(c, c.securityContext)"
+  - name: uses
+    expression: >-
+      {
+        'kube-system': request.namespace == 'kube-system',
+        'host namespaces': [variables.spec.?hostNetwork, variables.spec.?hostPID, variables.spec.?hostIPC].exists(v, v.orValue(false)),
+        'host volumes': variables.spec.?volumes.orValue([]).exists(v, has(v.hostPath) || has(v.gitRepo) || has(v.flexVolume)),
+        'host ports': variables.containers.exists(c, c.?ports.orValue([]).exists(p, p.?hostPort.orValue(0) != 0)),
+        'a host in a probe or hook': variables.containers.exists(c,
+          [c.?livenessProbe, c.?readinessProbe, c.?startupProbe, c.?lifecycle.?postStart, c.?lifecycle.?preStop].exists(p,
+            p.?httpGet.?host.hasValue() || p.?tcpSocket.?host.hasValue())),
+        'privileged containers': variables.contexts.exists(c, c.?privileged.orValue(false)),
+        'further capabilities': variables.contexts.exists(c, c.?capabilities.?add.orValue([]).exists(n, !(n in [
+          'AUDIT_WRITE', 'CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'KILL', 'MKNOD', 'NET_BIND_SERVICE', 'SETFCAP', 'SETGID',
+          'SETPCAP', 'SETUID', 'SYS_CHROOT']))),
+        'unconfined containers': size(variables.profiles[0]) > 0 || variables.contexts.exists(c,
+          c.?procMount.orValue('') == 'Unmasked' || [c.?seccompProfile, c.?appArmorProfile].exists(p, p.?type.orValue('') == 'Unconfined'))
+      }
+  - {name: refused, expression: "variables.uses.filter(k, variables.uses[k])"}
+  validations:
+  # Labels, finalizers and replicas of an administrator's workload may change.
+  - expression: >-
+      size(variables.refused) == 0 ||
+      size(variables.pods) == 2 && variables.pods[1].spec == variables.spec && variables.profiles[0].all(k, k in variables.profiles[1])
+    reason: Forbidden
+    messageExpression: >-
+      'only an administrator may use ' + variables.refused.join(', ') +
+      ', unless the namespace has the label pod-security.kubernetes.io/enforce=privileged'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: stead-pod-security}
+spec: {policyName: stead-pod-security, validationActions: [Deny]}

@@ -1,0 +1,10 @@
+# vault asks the API about the tokens of pods as this account.
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: stead-vault}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata: {name: "stead:vault"}
+roleRef: {kind: ClusterRole, name: "system:auth-delegator"}
+subjects: [{kind: ServiceAccount, name: stead-vault, namespace: kube-system}]

@@ -1,0 +1,39 @@
+/*
+ * programs: Kubernetes' own executables, in a directory of the operator's or downloaded.
+ *
+ * One server reads a release's published checksums, and the fleet's settings keep them as
+ * {"version", "source", "sha256": {"amd64/kubelet": ...}}. Every machine verifies its files by
+ * those, whether they come from a server or from the source. A file appears only once it is
+ * verified.
+ */
+#ifndef FLEET_KUBERNETES_PROGRAMS_H
+#define FLEET_KUBERNETES_PROGRAMS_H
+
+#include "fleet/machine/plan.h"
+
+#define KUBE_VERSION   "v1.34.3" /* The default is the release that the tests use. */
+#define KUBE_SOURCE    "https://dl.k8s.io/release"
+#define PROGRAMS_DIR   "/var/lib/stead-kubernetes"
+#define PROGRAMS_ROUTE "/v1/kubernetes/program"
+
+/* Sets the directory and the release in s from a version or an absolute path. A source of NULL
+ * means the last one, or KUBE_SOURCE. Nothing is requested. Returns 0 or ERR_USAGE. */
+int programs_choose(struct fleet *f, const char *which, const char *source, struct settings *s,
+                    struct err *e);
+/* Whether f->kubernetes_dir is the directory of the release in the fleet's settings. */
+bool programs_are_downloaded(const struct fleet *f);
+/* Returns ERR_CONFIG unless f->kubernetes_dir has the programs of this machine's role. */
+int programs_check(struct fleet *f, struct err *e);
+/* Adds the checksums to the release if it has none, and gets the programs that are missing or
+ * damaged, with progress on standard error. ERR_NOT_TRUSTED means that a checksum is wrong. For a
+ * directory of the operator's it is programs_check. */
+plan_step programs_fetch;
+/* Gives the "data" in base64 at an "offset" of the file of that "version" and "key", and its
+ * "size". */
+int programs_serve(struct fleet *f, const struct json *body, struct json **ret, struct err *e);
+/* Asks the kubelet in that directory for its release, as kube_minor takes it. */
+int programs_version(struct fleet *f, const char *dir, const char **ret, struct err *e);
+/* Removes the downloaded releases other than that in f->kubernetes_dir. */
+int programs_remove_others(struct fleet *f, struct err *e);
+
+#endif

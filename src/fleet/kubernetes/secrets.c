@@ -1,0 +1,155 @@
+#include "fleet/kubernetes/secrets.h"
+
+#include "crypto/pkey.h"
+#include "fleet/client/vault.h"
+#include "fleet/core/kube_rules.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/pki/ca.h"
+
+#define KEYS_PATH     VAULT_STORE "/kubernetes"
+#define REVIEWER_PATH "/api/v1/namespaces/kube-system/serviceaccounts/stead-vault/token"
+
+static int put_if_absent(struct fleet *f, const char *path, const struct json *body, struct err *e)
+{
+    const int r = vault_call(f, "GET", path, NULL, NULL, e);
+
+    return r == ERR_NOT_FOUND ? vault_call(f, "POST", path, body, NULL, e) : r;
+}
+
+/* A namespace has no dot and no slash in its name, so none can reach another's secrets. */
+static const char *pods_policy(struct arena *a, const char *accessor)
+{
+    static const char *const paths[][2] = {
+        {"secret/data/kubernetes/", "/*"}, {"secret/kubernetes/", "/*"}, {"database/creds/", ".*"}};
+    const char *policy = "";
+
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        policy = text_fmt(
+            a,
+            "%spath \"%s{{identity.entity.aliases.%s.metadata.service_account_namespace}}%s\" { "
+            "capabilities = [\"read\"] }\n",
+            policy, paths[i][0], accessor, paths[i][1]);
+    return policy;
+}
+
+int secrets_set_up_vault(struct fleet *f, struct err *e)
+{
+    struct arena *a = &f->a;
+    const struct json *role = text_object(
+        a, "bound_service_account_names", "*", "bound_service_account_namespaces", "*", "audience",
+        "vault", "token_policies", "stead-pods", "token_period", "24h", NULL);
+    struct json *methods = NULL;
+    int r = 0;
+
+    if (kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION))
+        r = put_if_absent(f, VAULT_TRANSIT "/keys/" TRANSIT_KEY, NULL, e);
+    if (r < 0 || !kube_has_addon(&f->roster.settings, ADDON_VAULT))
+        return r;
+    r = vault_call(f, "GET", "sys/auth", NULL, &methods, e);
+    const char *accessor =
+        text_member(a, json_get(json_get(methods, "data"), "kubernetes/"), "accessor");
+    r = r
+            ?: put_if_absent(f, "sys/policies/acl/stead-pods",
+                             text_object(a, "policy", pods_policy(a, accessor), NULL), e);
+    return r ?: put_if_absent(f, "auth/kubernetes/role/pods", role, e);
+}
+
+int secrets_connect_login(struct fleet *f, struct err *e)
+{
+    struct arena *a = &f->a;
+    struct json *request = json_obj(a), *spec = json_obj(a), *response = NULL;
+
+    json_set_cstr(spec, "expirationSeconds", json_i64(a, CA_LIFETIME_S));
+    json_set_cstr(request, "spec", spec);
+    const int r = kubernetes_request(f, "POST", REVIEWER_PATH, request, 0, &response, e);
+    const struct json *config = text_object(
+        a, "kubernetes_host", text_url(a, LOOPBACK, PORT_KUBE_PROXY), "kubernetes_ca_cert",
+        f->roster.settings.kubernetes.ca, "disable_local_ca_jwt", "true", "token_reviewer_jwt",
+        text_member(a, json_get(response, "status"), "token"), NULL);
+    return r ?: vault_call(f, "POST", "auth/kubernetes/config", config, NULL, e);
+}
+
+int secrets_get_keys(struct fleet *f, struct json **ret, struct err *e)
+{
+    struct json *response = NULL;
+    const int r = vault_call(f, "GET", KEYS_PATH, NULL, &response, e);
+    const struct json *data = json_get(response, "data");
+
+    *ret = text_object(&f->a, "key", text_member(&f->a, data, "account_key"), "signer",
+                       text_member(&f->a, data, "signer"), NULL);
+    return r;
+}
+
+int secrets_make_keys(struct fleet *f, struct err *e)
+{
+    struct json *keys;
+    int r = secrets_get_keys(f, &keys, e);
+    const char *pem = text_member(&f->a, keys, "key"), *signer = text_member(&f->a, keys, "signer"),
+               *cert;
+
+    /* Nothing uses the key until the settings name the issuer. */
+    if (r == ERR_NOT_FOUND && !*f->roster.settings.kubernetes.issuer) {
+        /* The API server takes only an RSA key in PKCS #8. */
+        cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_RSA, 2048);
+        if (!key)
+            return err_set(e, -EIO, "make the key for service accounts");
+        pem = text_copy(&f->a, pkey_pem(&f->a, key, PKEY_PKCS8));
+    } else if (r < 0 || *signer) {
+        return r;
+    }
+    r = ca_new(f, &cert, &signer, e);
+    return r
+               ?: vault_call(f, "PUT", KEYS_PATH,
+                             text_object(&f->a, "account_key", pem, "signer", signer, NULL), NULL,
+                             e);
+}
+
+int secrets_transit(struct fleet *f, const struct json *body, struct json **ret, struct err *e)
+{
+    const bool encrypts = json_get(body, "plaintext");
+    const char *from = encrypts ? "plaintext" : "ciphertext",
+               *to = encrypts ? "ciphertext" : "plaintext";
+    const char *path =
+        text_fmt(&f->a, VAULT_TRANSIT "/%s/" TRANSIT_KEY, encrypts ? "encrypt" : "decrypt");
+    struct json *response = NULL;
+    const int r =
+        vault_call(f, "POST", path, text_object(&f->a, from, text_member(&f->a, body, from), NULL),
+                   &response, e);
+
+    *ret = text_object(&f->a, to, text_member(&f->a, json_get(response, "data"), to), NULL);
+    return r;
+}
+
+/* Two of the largest Secrets fit into a response. Each page is a task of its own. */
+static int rewrite_page(struct fleet *parent, void *token, struct err *e)
+{
+    cleanup_fleet struct fleet f;
+    struct json *list = NULL, *response;
+    const char **next = token;
+
+    fleet_init(&f);
+    f.self = parent->self;
+    int r = kubernetes_request(
+        &f, "GET", text_fmt(&f.a, "/api/v1/secrets?limit=2&continue=%s", *next), NULL, 0, &list, e);
+    json_each (item, json_get(list, "items")) {
+        const struct json *meta = json_get(item, "metadata");
+        const char *path =
+            text_fmt(&f.a, "/api/v1/namespaces/%s/secrets/%s", text_member(&f.a, meta, "namespace"),
+                     text_member(&f.a, meta, "name"));
+        r = r ?: kubernetes_request(&f, "PATCH", path, json_obj(&f.a), 404, &response, e);
+    }
+    if (r == 0)
+        *next = text_member(&parent->a, json_get(list, "metadata"), "continue");
+    return r;
+}
+
+int secrets_rewrite(struct fleet *f, struct err *e)
+{
+    const char *next = "";
+    int r;
+
+    do
+        r = fleet_retry(f, KUBE_START_WAIT_S, rewrite_page, &next, e);
+    while (r == 0 && *next);
+    return r;
+}

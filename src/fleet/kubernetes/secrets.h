@@ -1,0 +1,33 @@
+/*
+ * secrets: what a fleet's Kubernetes has in vault. The functions run on a server, may be repeated,
+ * and return 0 or a failure of vault.h or kubernetes_request.
+ */
+#ifndef FLEET_KUBERNETES_SECRETS_H
+#define FLEET_KUBERNETES_SECRETS_H
+
+#include "fleet/fleet.h"
+
+#define VAULT_TRANSIT "stead-transit"
+#define TRANSIT_KEY   "kubernetes"
+#define TRANSIT_ROUTE "/v1/kubernetes/transit"
+#define KMS_DIR       "/run/stead-kms"
+#define KMS_SOCKET    KMS_DIR "/kms.sock"
+
+/* Makes the key for Secrets, and the pods' role and policy, unless they exist. It needs their
+ * mounts and a root token. */
+int secrets_set_up_vault(struct fleet *f, struct err *e);
+/* Gives vault's login a token with which it asks the API about pods' tokens. */
+int secrets_connect_login(struct fleet *f, struct err *e);
+
+/* Makes the "key" that signs the tokens of service accounts, and with addons the "signer", a CA
+ * with its key that signs approved requests. One that exists is kept. */
+int secrets_make_keys(struct fleet *f, struct err *e);
+/* Reads both from this server's vault, as PEM. */
+int secrets_get_keys(struct fleet *f, struct json **ret, struct err *e);
+
+/* Has this server's vault turn a "plaintext" in base64 into a "ciphertext", or the reverse. */
+int secrets_transit(struct fleet *f, const struct json *body, struct json **ret, struct err *e);
+/* Has the API servers store each Secret again that is not encrypted with the current key. */
+int secrets_rewrite(struct fleet *f, struct err *e);
+
+#endif

@@ -1,0 +1,236 @@
+"""A dual-stack fleet that downloads Kubernetes from a mirror on loopback: what charts expect of it, drains, and an upgrade."""
+import base64
+import hashlib
+import json
+import pathlib
+import subprocess
+import types
+
+import pytest
+
+from harness.fleet import Fleet, refusal
+from harness.kube_machines import booted, install
+from harness.kubelet import beside, container, pod
+from originals import original
+
+pytestmark = pytest.mark.slow
+OLD, NEW = "v1.33.4", "v1.34.3"
+SOURCE = "http://127.0.0.1:8099/"
+INIT = f"--kubernetes {OLD} --kubernetes-source {SOURCE} --kubernetes-disable metrics-server --pod-network 10.8.0.0/16,fd01::/48"
+SERVES = "echo hello >/www/index.html; exec busybox httpd -f -h /www"
+GET = "stead kubectl exec {} -- busybox timeout 5 busybox wget -qO- http://{}/"
+
+
+def publish(machine, version, apiserver):
+    arch = subprocess.run(["dpkg", "--print-architecture"], capture_output=True, text=True).stdout.strip()
+    directory = machine.root / f"srv/{version}/bin/linux/{arch}"
+    install(machine, directory, apiserver, original("PEER_KUBECTL"), *beside(apiserver).values())
+    for file in list(directory.iterdir()):
+        pathlib.Path(f"{file}.sha256").write_text(hashlib.sha256(file.read_bytes()).hexdigest())
+    return directory
+
+
+@pytest.fixture(scope="module")
+def site():
+    """Only the server can reach the mirror."""
+    old, new = original("PEER_KUBE_APISERVER_1_33"), original("PEER_KUBE_APISERVER")
+    with booted(new, "a", "w") as (a, w):
+        for n, machine in enumerate((a, w), 1):
+            machine.sh(f"ip address add fd00::{n}/64 dev eth0 nodad; ip route add default via fd00::254")
+        publish(a, NEW, new)
+        a.sh("systemd-run --unit=mirror busybox httpd -f -p 127.0.0.1:8099 -h /srv")
+        yield types.SimpleNamespace(a=a, w=w, mirror=publish(a, OLD, old))
+
+
+def test_a_bad_download_changes_nothing(site):
+    checksum = site.mirror / "kube-apiserver.sha256"
+    good = checksum.read_text()
+    for text, options, message in [
+        ("0" * 64, "", "kube-apiserver does not have its published checksum"),
+        ("<html>", "", "does not begin with a SHA-256 checksum"),
+        (good, f"--kubernetes-source {SOURCE}none", "404"),
+        (good, "--kubernetes-source http://10.0.0.1:8099", "begins with https://"),
+        (good, "--kubernetes-disable dns", "none of the addons"),
+    ]:
+        checksum.write_text(text)
+        assert message in refusal(site.a, f"stead init {INIT} {options}")
+    checksum.write_text(f"{good.upper()}  kube-apiserver\r\n")
+    assert site.a.sh("find /var/lib/stead-kubernetes -type f; test ! -e /etc/stead/pki") == ""
+
+
+def create(machine, *objects, options="", **kw):
+    return machine.run("bash", "-c", f"stead kubectl create {options} -f -", stdin="\n".join(map(json.dumps, objects)), **kw)
+
+
+def thing(version, kind, name, **spec):
+    return dict(apiVersion=version, kind=kind, metadata=dict(name=name), spec=spec)
+
+
+def web_pod(name, main=None, **spec):
+    made = pod(name, container(SERVES, image="example.com/web:1.0", **main or {}), restartPolicy="Always", terminationGracePeriodSeconds=1, **spec)
+    return made | dict(metadata=dict(name=name, labels=dict(app=name)))
+
+
+def deployment(template):
+    meta = template["metadata"]
+    return thing("apps/v1", "Deployment", meta["name"], selector=dict(matchLabels=meta["labels"]), template=dict(metadata=meta, spec=template["spec"]))
+
+
+def wait_for_pods(machine, *names):
+    machine.sh(f"stead kubectl wait --timeout=200s --for=condition=Ready pod {' '.join(names)} || ! stead kubectl get events")
+
+
+@pytest.fixture(scope="module")
+def cluster(site):
+    site.fleet = Fleet(site.a, INIT)
+    site.fleet.join("worker", site.w)
+    site.a.until("stead kubectl get serviceaccount default")
+    create(site.a, web_pod("web", nodeName="w"), web_pod("near", nodeName="w"), web_pod("far", nodeName="a"),
+           thing("v1", "Service", "web", selector=dict(app="web"), ports=[dict(port=80)], ipFamilyPolicy="RequireDualStack"))
+    wait_for_pods(site.a, "web", "near", "far")
+    return site
+
+
+def test_a_worker_gets_its_programs_from_the_server(cluster):
+    assert cluster.w.sh(f"ls /var/lib/stead-kubernetes/{OLD}").split() == ["kube-proxy", "kubelet"]
+    assert "nothing has changed" in cluster.a.sh(f"stead init {INIT}")
+
+
+def test_nodes_have_their_subnets_addresses_and_labels(cluster):
+    for n, machine, role in (1, cluster.a, "control-plane"), (2, cluster.w, "worker"):
+        node = json.loads(cluster.a.sh(f"stead kubectl get node {machine.name} -o json"))
+        subnets = machine.sh(". /run/flannel/subnet.env; echo ${FLANNEL_SUBNET/.1\\//.0/} ${FLANNEL_IPV6_SUBNET/::1/::}")
+        assert node["spec"]["podCIDRs"] == subnets.split()
+        assert [row["address"] for row in node["status"]["addresses"]] == [f"10.0.0.{n}", f"fd00::{n}", machine.name]
+        assert {f"node-role.kubernetes.io/{role}", "kubernetes.io/os", "kubernetes.io/arch"} <= set(node["metadata"]["labels"])
+
+
+def service_hosts(cluster):
+    v4, v6 = cluster.a.sh("stead kubectl get service web -o jsonpath={.spec.clusterIPs[*]}").split()
+    return v4, f"[{v6}]"
+
+
+def test_a_service_responds_under_both_domains_and_in_both_families(cluster):
+    for host in "web", "web.default.svc.cluster.local", "web.default.svc.skydns.local", *service_hosts(cluster):
+        assert cluster.a.until(GET.format("far", host)) == "hello"
+    lookup = "busybox nslookup -type=a kubernetes.default.svc.cluster.local kube-dns.kube-system.svc.cluster.local"
+    assert "10.96.0.1\n" in cluster.a.sh(f"stead kubectl exec near -- {lookup}") + "\n"
+
+
+def test_a_network_policy_is_enforced(cluster):
+    for allowed, denied in ("far", "near"), ("near", "far"):
+        create(cluster.a, thing("networking.k8s.io/v1", "NetworkPolicy", "web", podSelector=dict(matchLabels=dict(app="web")),
+                                ingress=[{"from": [dict(podSelector=dict(matchLabels=dict(app=allowed)))]}]))
+        for host in service_hosts(cluster):
+            cluster.a.until("! " + GET.format(denied, host))
+            assert cluster.a.sh(GET.format(allowed, host)) == "hello"
+        cluster.a.sh("stead kubectl delete networkpolicy web")
+
+
+def test_an_approved_request_is_signed_but_cannot_speak_for_others(cluster):
+    a, name = cluster.a, "stead:kube-apiserver"
+    csr = a.sh(f"openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout /root/key.pem -subj /CN={name}")
+    create(a, thing("certificates.k8s.io/v1", "CertificateSigningRequest", "one", request=base64.b64encode(csr.encode()).decode(),
+                    signerName="kubernetes.io/kube-apiserver-client", usages=["client auth"]))
+    a.sh("stead kubectl certificate approve one")
+    a.until("stead kubectl get csr one -o jsonpath={.status.certificate} | base64 -d | grep . >>/root/key.pem")
+    for file, user in ("/root/key.pem", name), ("kube-proxy.pem", "system:kube-proxy"), ("kube-apiserver.pem", "ann"):
+        review = a.sh(f"cd /etc/stead/pki; curl -fsS --cacert kube-ca.pem --cert {file} -H 'X-Remote-User: ann' --json {{}} "
+                      "https://127.0.0.1:2393/apis/authentication.k8s.io/v1/selfsubjectreviews")
+        assert json.loads(review)["status"]["userInfo"]["username"] == user
+
+
+def test_only_an_administrator_reaches_the_host_through_a_pod(cluster):
+    a, as_ann = cluster.a, "--as=ann --dry-run=server"
+    a.sh("""stead kubectl create clusterrolebinding ann --clusterrole=edit --user=ann; stead kubectl create namespace open
+        stead kubectl label namespace open pod-security.kubernetes.io/enforce=privileged""")
+    contexts = dict(privileged=True), dict(capabilities=dict(add=["SYS_ADMIN"])), dict(seccompProfile=dict(type="Unconfined"))
+    mains = [dict(ports=[dict(containerPort=1, hostPort=6443)]), dict(livenessProbe=dict(httpGet=dict(host="127.0.0.1", port=8182)))]
+    pods = [web_pod("x", main) for main in mains + [dict(securityContext=context) for context in contexts]]
+    pods += [web_pod("x", **spec) for spec in (dict(hostPID=True), dict(hostNetwork=True), dict(volumes=[dict(name="v", hostPath=dict(path="/"))]),
+                                               dict(initContainers=[container(name="first", securityContext=contexts[0])]))]
+    job = dict(spec=dict(template=dict(spec=pod("x", container(), hostIPC=True)["spec"])))
+    bad = [*pods, *map(deployment, pods), thing("batch/v1", "CronJob", "x", schedule="@daily", jobTemplate=job)]
+    said = create(a, *bad, options=as_ann, status=1)
+    assert (said.stdout, said.stderr.count("only an administrator may use")) == ("", len(bad)), said.stderr
+    create(a, *bad, options="--dry-run=server")
+    create(a, *bad, options=f"{as_ann} -n open")
+    good = web_pod("x", dict(ports=[dict(containerPort=80)], securityContext=dict(capabilities=dict(add=["CHOWN"])), livenessProbe=dict(tcpSocket=dict(port=80))))
+    create(a, good, deployment(good), options=as_ann)
+    assert "may use kube-system" in create(a, good, options=f"{as_ann} -n kube-system", status=1).stderr
+    create(a, deployment(web_pod("host", hostPID=True, nodeSelector=dict(no="where"))))
+    a.until("stead kubectl get pods -l app=host -o name | grep .")
+    a.sh("stead kubectl --as=ann label deployment host seen=yes")
+    assert "only an administrator" in refusal(a, "stead kubectl --as=ann set image deployment/host main=other")
+    a.sh("stead kubectl delete deployment host")
+
+
+def test_a_pod_mounts_a_claim_and_the_secrets_of_its_namespace(cluster):
+    def mounting(name, space, *more):
+        volumes = [dict(name="secret", csi=dict(driver="vault.stead", volumeAttributes=dict(path=f"secret/kubernetes/{space}/db"))), *more]
+        cluster.fleet.vault(cluster.a, f"kv put secret/kubernetes/{space}/db password=of-{space}")
+        return web_pod(name, dict(volumeMounts=[dict(name=v["name"], mountPath=f"/{v['name']}") for v in volumes]), volumes=volumes,
+                       nodeSelector={"kubernetes.io/hostname": "w"})
+
+    create(cluster.a, thing("v1", "PersistentVolumeClaim", "data", accessModes=["ReadWriteOnce"], resources=dict(requests=dict(storage="1Mi"))),
+           mounting("own", "default", dict(name="data", persistentVolumeClaim=dict(claimName="data"))), mounting("other", "open"))
+    wait_for_pods(cluster.a, "own")
+    cluster.a.sh("stead kubectl exec own -- busybox cp -L /secret/password /data/copy")
+    assert cluster.w.sh("find /var/lib/stead-csi -name copy | xargs cat") == "of-default"
+    cluster.a.until("stead kubectl events --for pod/other | grep 'permission denied'")
+    cluster.a.sh("stead kubectl delete pod own other; stead kubectl delete pvc data")
+    cluster.w.until("! find /var/lib/stead-csi -name copy | grep .")
+
+
+def test_secrets_are_encrypted_and_need_vault_only_when_the_api_server_starts(cluster):
+    a, read = cluster.a, "stead kubectl --request-timeout=10s get secret word -o jsonpath={.data.is} | base64 -d | grep -x bacon"
+    cluster.fleet.vault(a, "operator seal")
+    a.sh(f"systemctl restart stead-fleet; stead kubectl create secret generic word --from-literal=is=bacon; {read}")
+    stored = a.sh("stead etcdctl get /stead/kubernetes/secrets/default/word | grep -ao -e bacon -e k8s:enc:kms:v2")
+    assert stored == "k8s:enc:kms:v2"
+    a.sh("systemctl restart stead-kube-apiserver")
+    a.until("stead kubectl get secret word 2>&1 | grep 'stead unseal'")
+    cluster.fleet.unseal(a)
+    a.until(read)
+    a.sh("stead ready --wait 4m")
+
+
+def test_a_command_survives_the_renewal_of_kubelets_certificates(cluster):
+    a, w, pid = cluster.a, cluster.w, "systemctl show -p MainPID stead-kubelet"
+    script = "echo >/began; until [ -e /go ]; do echo working; busybox sleep 1; done; echo >/ended"
+    a.sh(f"systemd-run --unit=migration stead kubectl exec web -- sh -c '{script}'")
+    a.until("stead kubectl exec web -- busybox cat /began")
+    before = w.sh(f"rm /etc/stead/pki/kubelet.pem; {pid}")
+    w.until("test -e /etc/stead/pki/kubelet.pem; flock /run/stead-fleet/certificates* true")
+    assert w.sh(pid) == before and a.sh("systemctl is-active migration") == "active"
+    w.sh("rm /etc/stead/pki/kubelet-server.pem")
+    a.until("! systemctl is-active migration")
+    a.until("stead kubectl exec web -- sh -c 'echo >/go; test -e /ended'")
+
+
+def is_cordoned(cluster):
+    return cluster.a.sh("stead kubectl get node w -o jsonpath={.spec.unschedulable}") == "true"
+
+
+def test_an_upgrade_waits_for_a_disruption_budget(cluster):
+    a, versions = cluster.a, "stead kubectl get nodes -o jsonpath={..kubeletVersion} | grep -o 'v1[.0-9]*'"
+    create(a, deployment(web_pod("guarded", nodeSelector={"kubernetes.io/hostname": "w"})),
+           thing("policy/v1", "PodDisruptionBudget", "guarded", minAvailable=1, selector=dict(matchLabels=dict(app="guarded"))))
+    old = a.sh("stead kubectl rollout status deployment/guarded >&2; stead kubectl get pods -l app=guarded -o name")
+    assert "disruption budget" in a.run("stead", "kubernetes", "upgrade", NEW, "--drain-timeout=5s", status=1, timeout=900).stderr
+    assert a.sh(versions).split() == [NEW, OLD] and a.sh(f"stead kubectl get {old} -o name") == old
+    cluster.w.sh("stead ready --wait 4m")
+    assert not is_cordoned(cluster)
+    a.sh(f"stead kubectl delete pdb guarded; stead kubernetes upgrade {NEW}", timeout=900)
+    assert a.sh(versions).split() == [NEW, NEW] and not is_cordoned(cluster)
+    assert old not in a.sh("stead kubectl get pods -o name") and a.sh(GET.format("far", "web")) == "hello"
+    assert a.sh("ls /var/lib/stead-kubernetes") == cluster.w.sh("ls /var/lib/stead-kubernetes") == NEW
+    assert "cannot go back" in refusal(a, f"stead kubernetes upgrade {OLD}")
+
+
+def test_the_operators_cordon_stays_and_a_machine_is_drained_before_it_leaves(cluster):
+    cluster.a.sh("stead kubectl cordon w")
+    cluster.w.sh("stead kubernetes drain; stead ready --wait 4m")
+    assert is_cordoned(cluster) and "running" in cluster.w.sh("stead rkt list")
+    cluster.w.sh("stead leave")
+    assert "running" not in cluster.w.sh("stead rkt list")
