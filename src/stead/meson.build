@@ -7,6 +7,7 @@ stead_demo = {'stead-demo': files('demo/demo.sh'), 'stead-demo-lib': files('demo
               'stead-demo-rkt': files('demo/rkt.sh'), 'stead-demo-tools': files('demo/tools.sh'),
               'stead-demo-net': files('demo/net.sh'), 'stead-demo-kubernetes': files('demo/kubernetes.sh'),
               'stead-demo-fleet': files('demo/fleet.sh'), 'stead-demo-machines': files('demo/machines.sh'),
+              'stead-demo-fleet-lib': files('demo/fleet_lib.sh'), 'stead-demo-kubelet': files('demo/kubelet.sh'),
               'stead-demo-apply': files('demo/apply.sh'),
               'stead-demo-check': files('demo/check.sh'),
               'stead-demo-drill': files('demo/drill.sh'),

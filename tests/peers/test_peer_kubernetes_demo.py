@@ -8,11 +8,12 @@ import subprocess
 
 import pytest
 
-from harness.kubelet import beside
+from harness.kube_machines import host_lacks
+from harness.machines import script
 from harness.node import CGROUPS
 from harness.process import scratch_dir
 from harness.ring import program
-from harness.rkt import DEFAULT_PATH, why_no_pods
+from harness.rkt import DEFAULT_PATH
 from originals import original
 
 pytestmark = pytest.mark.slow
@@ -43,24 +44,23 @@ def traces(name):
 @pytest.mark.parametrize("interrupt", [False, True], ids=["whole", "ctrl-c"])
 def test_the_demo_holds_and_leaves_nothing(interrupt, request):
     apiserver, kubectl = original("PEER_KUBE_APISERVER"), original("PEER_KUBECTL")
-    missing = [str(name) for name in ("iptables", *beside(apiserver).values()) if not shutil.which(name, path=DEFAULT_PATH)]
-    if reason := why_no_pods() or ", ".join(f"no {name}" for name in missing):
+    if reason := host_lacks(apiserver) or script("check", status=None).stderr:
         pytest.skip(reason)
     tmp, before, said = scratch_dir("demo"), machine(), ""
     request.addfinalizer(lambda: shutil.rmtree(tmp))
     # A proxy and a kubeconfig of the user's must not matter.
     env = {"PATH": f"{os.path.dirname(kubectl)}:{DEFAULT_PATH}", "KUBERNETES_BIN": os.path.dirname(apiserver), "TMPDIR": tmp,
-           "http_proxy": "http://127.0.0.1:1", "https_proxy": "http://127.0.0.1:1", "KUBECONFIG": "/dev/null"}
+           "http_proxy": "http://127.0.0.1:1", "https_proxy": "http://127.0.0.1:1", "KUBECONFIG": "/dev/null",
+           "PG_BIN": os.environ.get("PG_BIN", "")}
     with subprocess.Popen(["env", "--default-signal=INT", program("stead"), "demo", "kubernetes"], env=env, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as demo:
         for line in demo.stdout:
             said += line
-            if "$ kubectl exec" in line:
+            if ("# stead init" if interrupt else "# stead kubectl set image") in line:
                 [name] = os.listdir(tmp)
-                assert any("kubepods" in str(trace) for trace in traces(name))
                 assert machine() == before
                 if interrupt:
                     os.killpg(demo.pid, signal.SIGINT)
     assert demo.returncode == (130 if interrupt else 0), said
-    assert interrupt or len({line.split()[-1] for line in said.splitlines() if "hello from web-" in line}) == 3
+    assert interrupt or " served, 0 failed" in said and "version 2, database user v-" in said
     assert (machine(), traces(name), os.listdir(tmp)) == (before, [], [])

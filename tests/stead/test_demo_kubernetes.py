@@ -9,7 +9,7 @@ from harness.ring import needs, program
 
 pytestmark = needs("stead")
 PROGRAMS = "kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl".split()
-TOOLS = "bash cat dirname grep mktemp readlink rm sed uname".split()
+TOOLS = "bash cat dirname grep mktemp readlink rm sed sort tail uname".split()
 
 
 @pytest.mark.parametrize("on_path,in_directory", [([], []), (["kubectl"], ["kube-apiserver", "kube-proxy"])])
@@ -30,7 +30,7 @@ def test_it_names_what_is_missing_and_where_to_get_it(tmp_path, on_path, in_dire
 
 @pytest.mark.parametrize("kubectl,message", [("false", "kubectl does not run"), ("true", "stead's etcd is missing")])
 def test_it_starts_nothing_without_a_kubectl_or_its_own_programs(tmp_path, kubectl, message):
-    for name in "stead-demo-kubernetes", "stead-demo-lib":
+    for name in "stead-demo-kubernetes", "stead-demo-fleet-lib", "stead-demo-lib":
         shutil.copy(os.path.join(os.path.dirname(program("stead")), name), tmp_path)
     (tmp_path / "path").mkdir()
     for name in *PROGRAMS, "etcd", "etcdctl", "rkt":

@@ -10,94 +10,23 @@
 # Conditions are called through check, and some quoted scripts are for another shell.
 # shellcheck disable=SC2317,SC2016
 
-# shellcheck source=src/stead/demo/lib.sh
-source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
+# shellcheck source=src/stead/demo/fleet_lib.sh
+source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-fleet-lib"
 
+PART=fleet
 declare -A ADDRESS=([a]=10.0.0.1 [b]=10.0.0.2 [c]=10.0.0.3 [w]=10.0.0.4 [office]=10.0.0.9)
 FLEET=(a b c w)
 SERVERS=("${ADDRESS[a]}" "${ADDRESS[b]}" "${ADDRESS[c]}")
 NAME=web.skydns.local
-PG_BIN=${PG_BIN:-$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)}
-PATIENCE=300 # Seconds to wait for something that takes less than forty on an idle machine.
-
-declare -A join_line
-init_output='' secret=''
-
-# ---- commands on a machine -------------------------------------------------------------------------
-
-machines() { "$HERE/stead-demo-machines" "$1" "$DIR/machines" "${@:2}"; }
-root_of() { echo "$DIR/machines/$1/root"; }
-
-# say MACHINE SCRIPT: prints it without a token's secret.
-say() { printf '  %s%s# %s%s\n' "$bold" "$1" "$(without_secrets <<<"$2")" "$plain"; }
-without_secrets() { sed -E 's/(stead1-(server|worker)-|^Unseal Key [0-9]+: |^Initial Root Token: )[^ ]+/\1…/'; }
-
-# quiet MACHINE SCRIPT [INPUT]: leaves the output in $ANSWER, and returns the script's status.
-quiet() { ANSWER=$(machines run "$1" timeout "$PATIENCE" bash -eo pipefail -c "$2" 2>&1 <<<"${3:-}"); }
-
-# show MACHINE SCRIPT [INPUT]: the same, and prints both. The numbered steps of a command are printed only if it fails.
-show() {
-    local status=0 steps='^\[[0-9]*/[0-9]*\] '
-    say "$1" "$2"
-    quiet "$@" || status=$? steps='^$'
-    [ -z "$ANSWER" ] || grep -v "$steps" <<<"$ANSWER" | without_secrets | indent
-    return "$status"
-}
-
-# silently MACHINE SCRIPT [INPUT]: prints only the output of a failure.
-silently() { quiet "$@" || ! indent <<<"$ANSWER"; }
-
-# eventually MACHINE SCRIPT: repeats it on the machine until it succeeds.
-eventually() { silently "$1" "until out=\$(bash -eo pipefail -c ${2@Q} 2>&1); do sleep 0.2; done; echo \"\$out\""; }
-
-# for_all FUNCTION MACHINE...: at the same time.
-for_all() {
-    local machine pid pids=() status=0
-    for machine in "${@:2}"; do
-        "$1" "$machine" &
-        pids+=($!)
-    done
-    for pid in "${pids[@]}"; do
-        wait "$pid" || status=1
-    done
-    return "$status"
-}
-
-boot() { machines boot "$1" "${ADDRESS[$1]}" </dev/null; }
-destroy() { machines destroy "$1"; }
-
-keep_journals() {
-    local machine
-    for machine in "${FLEET[@]}"; do
-        quiet "$machine" "journalctl -q -o short-precise -u 'stead-*' -u web" && echo "$ANSWER"
-    done | sort -k 3,3 >>"$DIR/log"
-}
-
-finish() {
-    keep_journals
-    summary "$DIR/log" "docs/guides/fleet.md"
-    exit
-}
-
-clean_up_more() { machines down; }
+secret=''
 
 # ---- founding --------------------------------------------------------------------------------------
-
-# read_join_lines: those in $ANSWER.
-read_join_lines() {
-    local role
-    for role in server worker; do
-        join_line[$role]=$(grep -o "stead join [^ ]* stead1-$role-[^ ]*" <<<"$ANSWER")
-    done
-}
 
 join_the_others() {
     must "b joins" show b "${join_line[server]}"
     must "c joins" show c "${join_line[server]}"
     must "w joins" show w "${join_line[worker]}"
 }
-
-log_in() { silently a 'stead vault login -no-print -' "$(sed -n 's/^Initial Root Token: //p' <<<"$init_output")"; }
 
 scene_founding() {
     local began
@@ -114,21 +43,6 @@ scene_founding() {
 }
 
 # ---- a service -------------------------------------------------------------------------------------
-
-# start_postgres: one that was only unpacked is outside /usr, so the machine gets a copy.
-start_postgres() {
-    local bin=$PG_BIN top=${PG_BIN%/lib/postgresql/*}
-    if [ "$top" != /usr ]; then
-        (umask 022 && cd "$top" && cp -R --parents {lib,share}/postgresql "$(root_of office)/opt/") || return
-        bin=/opt${PG_BIN#"$top"}
-    fi
-    silently office "install -d -o nobody /srv/pg && cd /srv/pg
-        setpriv --reuid=nobody --regid=nogroup --clear-groups sh -ec '
-            $bin/initdb -D . -U owner --auth-local=trust --no-locale --no-sync -E UTF8
-            echo host all all 10.0.0.0/8 scram-sha-256 >pg_hba.conf; echo local all all trust >>pg_hba.conf
-            $bin/pg_ctl -D . -l log -w -o \"-k /tmp -h ${ADDRESS[office]} -c jit=off\" start'
-        psql -h /tmp -U owner -d postgres -qc \"ALTER ROLE owner PASSWORD 'first'\""
-}
 
 set_up_database() {
     if [[ ! -x $PG_BIN/initdb || $PG_BIN != */lib/postgresql/* ]]; then
@@ -259,8 +173,6 @@ scene_check() {
     check "all machines pass again" show a "$command"
 }
 
-is_healthy() { eventually a 'stead status'; }
-
 # ---- daily work ------------------------------------------------------------------------------------
 
 # fails_with TEXT MACHINE SCRIPT
@@ -337,8 +249,7 @@ scene_drills() {
 
 # ---- the clients -----------------------------------------------------------------------------------
 
-# The next two functions run on office until /run/enough exists. Each writes a line for every attempt.
-
+# It runs on office until /run/enough exists, and writes a line for every attempt.
 # A write without an acknowledgement may or may not have happened, so it is repeated.
 write_keys() {
     local n=1
@@ -349,26 +260,6 @@ write_keys() {
             echo repeated
         fi
         sleep 0.05
-    done
-}
-
-# request_pages SERVER...: like a client of a name with several addresses, it goes on to the next server if one takes no
-# connection, or breaks it off. A request has failed if a server responds with an error, or none responds.
-request_pages() {
-    local servers=("$@") next=0 tries server result
-    while sleep 0.05 && [ ! -e /run/enough ]; do
-        for ((tries = 0; tries < $#; tries++)); do
-            server=${servers[next++ % $#]}
-            result=$(curl -sS --connect-timeout 1 -m 10 -o /dev/null -w '%{exitcode} %{http_code} %{size_request}' \
-                "http://$server:8181/")
-            case $result in
-            '0 200 '*) echo served && continue 2 ;;
-            '0 '*) break ;;
-            *' 0') ;;
-            *) echo "broken $result" ;;
-            esac
-        done
-        echo "failed $result at $server $(date +%T.%N)"
     done
 }
 
@@ -388,11 +279,9 @@ start_clients() {
         >"$(root_of office)/etc/stead/client.env"
     silently office "cat >/root/clients
         systemd-run -q --unit writer bash -c '. /root/clients; write_keys >/root/writes'
-        systemd-run -q --unit reader bash -c '. /root/clients; request_pages ${SERVERS[*]} >/root/requests'" \
+        systemd-run -q --unit reader bash -c '. /root/clients; request_pages ${SERVERS[*]/%/:8181} >/root/requests'" \
         "$(declare -f write_keys request_pages)"
 }
-
-count() { grep -c "^$2" "$(root_of office)/root/$1"; } # FILE WORD
 
 clients_go_on() {
     eventually office "[ \$(grep -c ^acknowledged /root/writes) -gt $(($(count writes acknowledged 2>/dev/null) + 5)) ]
@@ -411,10 +300,7 @@ scene_result() {
     must "the keys are read" count_lost_writes
     note "Writes: $(count writes acknowledged) acknowledged, $ANSWER of them lost; $(count writes repeated) attempts were repeated."
     check "no write is lost" answer_is 0
-    ANSWER=$(count requests failed)
-    note "Requests: $(count requests served) served, $ANSWER failed; $(count requests broken) broke off and went to the next server."
-    check "no request fails" answer_is 0
-    grep -m 10 ^failed "$(root_of office)/root/requests" | indent
+    report_requests
 }
 
 # ---- trouble ---------------------------------------------------------------------------------------
@@ -433,41 +319,6 @@ scene_replacement() {
     note "A blank machine has booted in its place."
     must "it joins" show b "${join_line[server]}"
     must "its service starts" deploy b
-    check "the fleet is healthy" is_healthy
-    check "every pod gets requests" all_pods_serve
-}
-
-# ask_for_reboot MACHINE: locksmithd otherwise looks once a minute. It returns when the machine has given its lock back.
-ask_for_reboot() {
-    quiet "$1" 'cat /proc/sys/kernel/random/boot_id' || return
-    local boot_id=$ANSWER
-    quiet "$1" 'echo LOCKSMITHD_RETRY_INTERVAL=100ms >>/etc/stead/locksmithd.env
-        touch /run/reboot-required; systemctl --no-block restart stead-locksmithd'
-    wait_slowly has_rebooted "$1" "$boot_id" && eventually "$1" 'journalctl -b -u stead-locksmithd | grep Unlocked'
-}
-
-has_rebooted() { quiet "$1" 'systemctl -q is-active multi-user.target; cat /proc/sys/kernel/random/boot_id' && ! answer_is "$2"; }
-
-# wait_slowly COMMAND...: entering a machine costs more than wait_for allows for.
-wait_slowly() {
-    local end=$((SECONDS + PATIENCE))
-    until "$@"; do
-        [ "$SECONDS" -lt "$end" ] || return 1
-        sleep 1
-    done
-}
-
-scene_reboots() {
-    local machine events
-    title "All machines need a reboot at the same moment, and locksmith lets them go in turn"
-    say 'a b c w' 'touch /run/reboot-required'
-    must "all have rebooted" for_all ask_for_reboot "${FLEET[@]}"
-    events=$(for machine in "${FLEET[@]}"; do
-        quiet "$machine" 'journalctl -q -o short-precise -u stead-locksmithd -u systemd-logind' &&
-            sed -nE "s/.* ([0-9:]{8}\.[0-9]{3}).*(System is rebooting|Unlocked).*/\1 $machine \2/p" <<<"$ANSWER"
-    done | sort | sed 's/System is rebooting/reboots/; s/Unlocked/is healthy, and gives the lock back/')
-    indent <<<"$events"
-    check "no two were away at once" test "$(cut -d ' ' -f 2 <<<"$events" | uniq -c | grep -c '^ *2 ')" = ${#FLEET[@]}
     check "the fleet is healthy" is_healthy
     check "every pod gets requests" all_pods_serve
 }
@@ -502,19 +353,10 @@ scene_restore() {
 
 # ---- all of it -------------------------------------------------------------------------------------
 
-prepare() {
-    local name why
-    export PATH=$PATH:/usr/sbin:/sbin
-    why=$("$HERE/stead-demo-machines" check 2>&1) || die "${why#*: }"
-    for name in busybox curl openssl; do
-        [ -x "/usr/bin/$name" ] || die "the machines need /usr/bin/$name: apt-get install busybox-static curl openssl"
-    done
+main() {
+    check_host
     begin "$@"
     machines up $$ </dev/null || exit
-}
-
-main() {
-    prepare "$@"
     scene_founding
     scene_service
     scene_status
@@ -526,6 +368,7 @@ main() {
     scene_drills
     scene_replacement
     scene_reboots
+    check "every pod gets requests" all_pods_serve
     scene_result
     scene_restore
     finish
