@@ -214,7 +214,8 @@ static int connect_kubernetes(struct server *s, struct err *e)
     struct kube_collection collections[KUBE_KINDS];
 
     if (!flags_name_kubernetes(f)) {
-        if (*f->kube_ca_cert || *f->kube_token_file || *f->kube_cert || *f->kube_key)
+        if (*f->kube_domain || *f->kube_ca_cert || *f->kube_token_file || *f->kube_cert ||
+            *f->kube_key)
             return err_say(e, ERR_USAGE, "the other -kube flags need -kube-api");
         report(s, BACKEND_KUBERNETES, NULL);
         return 0;

@@ -115,7 +115,7 @@ ANSWERS = [  # name, type, and the data or the status
     ("_http._tcp.web" + S, "SRV", [f"10 100 80 web{S}."]), ("_dns._udp.web" + S, "SRV", [f"10 100 53 web{S}."]),
     ("_http._udp.web" + S, "SRV", "NXDOMAIN"), ("_http._tcp.web" + S, "A", []), ("_tcp.web" + S, "SRV", []), ("http._tcp.web" + S, "SRV", "NXDOMAIN"),
     ("any" + S, "A", ["10.96.0.2"]), ("any" + S, "SRV", [f"10 100 7 any{S}."]), ("_tcp.any" + S, "SRV", "NXDOMAIN"), ("*" + S, "A", "NXDOMAIN"),
-    ("-x 10.96.0.1", "PTR", [f"web{S}."]), ("-x fd00::1", "PTR", [f"web{S}."]), ("10-0-0-9.web" + S, "A", "NXDOMAIN"),
+    ("-x 10.96.0.1", "PTR", [f"web{S}."]), ("-x fd00::1", "PTR", [f"web{S}."]), ("10-0-0-9.web" + S, "A", ["10.0.0.9"]),
     ("db" + S, "A", ["10.0.0.1", "10.0.0.2"]), ("db" + S, "AAAA", ["fd00::a"]), ("a.db" + S, "A", ["10.0.0.1"]), ("c.db" + S, "A", "NXDOMAIN"),
     ("10-0-0-2.db" + S, "A", ["10.0.0.2"]), ("10-0-0-2.db" + S, "AAAA", []), ("x.a.db" + S, "A", "NXDOMAIN"), ("db/a" + S, "A", "NXDOMAIN"),
     ("_http._tcp.db" + S, "SRV", [f"10 50 8080 10-0-0-2.db{S}.", f"10 50 8080 a.db{S}."]), ("db-2" + S, "A", ["10.0.0.6"]), ("db-2" + S, "SRV", []),
@@ -131,15 +131,38 @@ ANSWERS = [  # name, type, and the data or the status
 ]
 
 
-@pytest.fixture(scope="module")
-def served(tmp_path_factory):
-    with Api(*OBJECTS) as api, skydns(tmp_path_factory.mktemp("skydns"), api.url) as s:
+SECOND = ("-domain=skydns.local", "-kube-domain=Cluster.Local.")
+
+
+@pytest.fixture(scope="module", params=[(), SECOND], ids=["domain", "kube-domain"])
+def served(tmp_path_factory, request):
+    with Api(*OBJECTS) as api, skydns(tmp_path_factory.mktemp("skydns"), api.url, *request.param) as s:
         yield s
 
 
 @pytest.mark.parametrize("name,kind,expected", ANSWERS)
 def test_records(served, name, kind, expected):
     assert result(served, name, kind) == expected
+
+
+@pytest.mark.parametrize("domain,apex", [("skydns.local", D[1:]), (D[1:], D[1:]), ("fleet" + D, D[1:]), ("local", "local")])
+def test_both_domains_have_the_services(tmp_path, domain, apex):
+    with Api(service("web", "10.96.0.1")) as api, skydns(tmp_path, api.url, *SECOND, f"-domain={domain}") as s:
+        for name in "web" + S, "web.shop.svc." + domain:
+            response = s.dig("_http._tcp." + name, "SRV", "+tcp")
+            assert (response.data, response.additional) == ([f"10 100 80 {name}."], [f"{name}. 5 A 10.96.0.1"])
+        assert result(s, "-x 10.96.0.1", "PTR") == [f"web{S}."] and len(result(s, apex, "SOA")) == 1
+        for name, status in (D[1:], "NOERROR"), ("example.com" + D, "NXDOMAIN"), ("none" + S, "NXDOMAIN"):
+            response = s.dig(name)
+            assert (response.status, response.authority[0].split()[0]) == (status, apex + ".") and "aa" in response.flags
+
+
+def test_the_second_domain_needs_no_etcd_and_is_not_signed(tmp_path):
+    write_key(tmp_path / "K", 15)
+    with Api() as api, skydns(tmp_path, api.url, *SECOND, f"-machines=http://127.0.0.1:{free_port()}", "-dnssec", tmp_path / "K") as s:
+        response = s.dig("example.com" + D, "A", "+dnssec")
+        assert (response.status, len(response.authority)) == ("NXDOMAIN", 1) and "ad" not in response.flags
+        assert [result(s, D[1:], kind) for kind in ("NS", "CNAME", "SRV", "DNSKEY")] == [["ns.dns.skydns.local."], [], [], []]
 
 
 def test_nothing_is_cached_for_long(served):
@@ -261,6 +284,7 @@ def test_a_reload_without_etcd_keeps_the_services(tmp_path):
 @pytest.mark.parametrize("flags,message", [
     ("-machines=", "expected at least one endpoint"), ("-kube-token-file=/dev/null", "need -kube-api"), ("-kube-api=127.0.0.1:1", "expected a URL"),
     ("-kube-api=http://127.0.0.1:1 -kube-token-file=/dev/null", "need https"), ("-kube-api=https://127.0.0.1:1 -kube-cert=/dev/null", "or neither"),
+    ("-kube-domain=k", "need -kube-api"), ("-kube-api=http://127.0.0.1:1 -kube-domain=.", "kube-domain: the root"),
     ("-kube-api=https://127.0.0.1:1 -kube-token-file=/dev/null", "expected one token"),
     ("-kube-api=https://127.0.0.1:1 -kube-token-file=/nonexistent", "No such file"),
     ("-kube-api=https://127.0.0.1:1 -kube-ca-cert=/nonexistent", "/nonexistent")])

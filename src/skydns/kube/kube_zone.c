@@ -139,7 +139,8 @@ static bool find_service(struct lookup *l)
         add_external(l, service);
         return true;
     }
-    if (service && service->headless)
+    /* As in CoreDNS, the endpoints of a service with a cluster IP have names too. */
+    if (service && (service->headless || l->hostname[0]))
         t = table_of(l, KUBE_SLICES);
     return service && t && find_addresses(l, t);
 }

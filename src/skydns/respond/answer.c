@@ -11,12 +11,19 @@
  * Services.
  */
 
-/* Kubernetes has its part of the domain to itself. Its reverse names come before those in etcd. */
+/* Kubernetes has its part of the domain to itself. Its reverse names come before those in etcd, and
+ * point into -kube-domain if there is one. */
 static bool look_up(struct query *q, struct slice name, uint16_t type, enum zone_scope scope,
                     struct services *ret)
 {
-    if (q->r->kube && kube_zone_lookup(q->r->kube, dns_name_slice(&q->settings->domain), name, type,
-                                       &q->budget, ret))
+    const struct settings *s = q->settings;
+    const bool second =
+        s->kube_domain.n && (query_in_kube_domain(q, name) || !query_is_kubernetes(q, name));
+    const struct slice domain = dns_name_slice(second ? &s->kube_domain : &s->domain);
+
+    if (q->r->kube && kube_zone_lookup(q->r->kube, domain, name, type, &q->budget, ret))
+        return true;
+    if (second && slice_eq(name, domain))
         return true;
     return !query_is_kubernetes(q, name) && zone_lookup(&q->r->zone, name, scope, &q->budget, ret);
 }
@@ -356,8 +363,18 @@ void answer_soa(struct query *q, enum dns_section section, uint32_t ttl)
 
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         put_be32(p + 4 * i, numbers[i]);
-    scratch_add(&q->r->arena, query_section(q, section), dns_name_slice(&s->domain), DNS_SOA, ttl,
+    scratch_add(&q->r->arena, query_section(q, section), query_apex(q), DNS_SOA, ttl,
                 slice_of(data, size));
+}
+
+/* The zone of -kube-domain has the same name server as that of the domain. */
+static void add_kube_apex(struct query *q)
+{
+    if (q->in.type == DNS_SOA)
+        answer_soa(q, DNS_ANSWER, KUBE_TTL_S);
+    else
+        scratch_add(&q->r->arena, query_section(q, DNS_ANSWER), q->in.name, DNS_NS, KUBE_TTL_S,
+                    dns_name_slice(&q->settings->ns));
 }
 
 /* Whether the name stands for one address, and not for a network. */
@@ -384,6 +401,10 @@ static bool add_by_type(struct query *q, struct slice name)
     const bool reverse = dns_name_within(name, SLICE_LIT("\4arpa\0"));
     struct services list;
 
+    if ((type == DNS_SOA || type == DNS_NS) && !apex && slice_eq(name, query_apex(q))) {
+        add_kube_apex(q);
+        return true;
+    }
     if (type == DNS_CNAME)
         return add_cname(q, name);
     /* For any other type than SRV, a name of Kubernetes may be an alias. */

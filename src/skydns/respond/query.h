@@ -29,13 +29,32 @@ static inline struct dns_records *query_section(struct query *q, enum dns_sectio
 {
     return &q->out.sections[section];
 }
-static inline bool query_is_own(const struct query *q, struct slice name)
+static inline bool query_in_domain(const struct query *q, struct slice name)
 {
     return dns_name_within(name, dns_name_slice(&q->settings->domain));
 }
+/* Where the two domains overlap, etcd keeps the names that Kubernetes has no use for. */
+static inline bool query_in_kube_domain(const struct query *q, struct slice name)
+{
+    const struct slice domain = dns_name_slice(&q->settings->kube_domain);
+
+    return domain.n && dns_name_within(name, domain) &&
+           (!query_in_domain(q, name) || name.n == domain.n || kube_zone_owns(domain, name));
+}
+static inline bool query_is_own(const struct query *q, struct slice name)
+{
+    return query_in_domain(q, name) || query_in_kube_domain(q, name);
+}
 static inline bool query_is_kubernetes(const struct query *q, struct slice name)
 {
-    return q->r->kube && kube_zone_owns(dns_name_slice(&q->settings->domain), name);
+    return q->r->kube && (kube_zone_owns(dns_name_slice(&q->settings->domain), name) ||
+                          query_in_kube_domain(q, name));
+}
+/* The apex of the zone of a question for one of our own names. */
+static inline struct slice query_apex(const struct query *q)
+{
+    return dns_name_slice(query_in_domain(q, q->name) ? &q->settings->domain
+                                                      : &q->settings->kube_domain);
 }
 
 /* answer.c: Adds the records that `name` has for the question's type, under the question's name.

@@ -165,7 +165,7 @@ static void answer_own(struct query *q)
         q->out.rcode = exists || above_local ? DNS_NOERROR : DNS_NXDOMAIN;
         answer_soa(q, DNS_AUTHORITY, negative_ttl(q));
     }
-    if (q->r->signer && q->in.edns.dnssec_ok)
+    if (q->r->signer && q->in.edns.dnssec_ok && query_in_domain(q, q->name))
         sign(q);
 }
 
@@ -197,7 +197,8 @@ static void answer_chaos(struct query *q)
 
 static void route(struct query *q)
 {
-    const struct addresses *stub = stubs_find(&q->r->stubs, q->name);
+    const struct addresses *stub =
+        query_in_kube_domain(q, q->name) ? NULL : stubs_find(&q->r->stubs, q->name);
     const bool own = query_is_own(q, q->name);
 
     /* A stub zone above our domain does not hide it. */

@@ -49,6 +49,8 @@ const struct opt flag_rows[] = {
     OPT_LIST("kube-api", struct flags, kube_api, .arg = "URL,...",
              .help = "API servers of Kubernetes, whose services get names below svc.DOMAIN; then "
                      "-machines may be empty"),
+    STR("kube-domain", kube_domain, .def = "", .arg = "NAME",
+        .help = "second domain for those names, such as cluster.local"),
     STR("kube-ca-cert", kube_ca_cert, .def = "", .arg = "FILE",
         .help = "CA of the API servers' certificates"),
     STR("kube-token-file", kube_token_file, .def = "", .arg = "FILE",
@@ -133,6 +135,7 @@ static int make_names(const struct flags *f, struct settings *s, struct err *e)
 
     replace_bytes(mailbox, '@', '.');
     if (make_name("domain", *f->domain ? f->domain : DEFAULT_DOMAIN, &s->domain, e) < 0 ||
+        (*f->kube_domain && make_name("kube-domain", f->kube_domain, &s->kube_domain, e) < 0) ||
         (*f->local && make_name("local", f->local, &s->local, e) < 0) ||
         (*mailbox && make_name("hostmaster", mailbox, &s->hostmaster, e) < 0))
         return ERR_USAGE;
@@ -140,6 +143,10 @@ static int make_names(const struct flags *f, struct settings *s, struct err *e)
     const struct slice domain = dns_name_slice(&s->domain);
     if (1 + 32 + domain.n > DNS_NAME_MAX)
         return err_say(e, ERR_USAGE, "domain: it leaves no room for names below it");
+    if (*f->kube_domain && dns_name_is_root(dns_name_slice(&s->kube_domain)))
+        return err_say(e, ERR_USAGE, "kube-domain: the root would hide all other names");
+    if (slice_eq(dns_name_slice(&s->kube_domain), domain))
+        s->kube_domain.n = 0;
     dns_name_child(SLICE_LIT("dns"), domain, &dns);
     dns_name_child(SLICE_LIT("ns"), dns_name_slice(&dns), &s->ns);
     dns_name_child(SLICE_LIT("apex"), dns_name_slice(&dns), &s->apex);

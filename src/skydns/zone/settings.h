@@ -22,7 +22,7 @@ struct flags {
 
     char **machines, *tls_key, *tls_cert, *ca_cert, *username, *password, *path_prefix;
     char *forward_for, *dot_addr, *dot_cert, *dot_key, *metrics_addr, *metrics_socket;
-    char **kube_api, *kube_ca_cert, *kube_token_file, *kube_cert, *kube_key;
+    char **kube_api, *kube_domain, *kube_ca_cert, *kube_token_file, *kube_cert, *kube_key;
     bool etcd3, stubzones, verbose, version;
 };
 extern const struct opt flag_rows[];
@@ -40,6 +40,7 @@ struct settings {
     struct dns_name stubs;       /* stub.dns.DOMAIN */
     struct dns_name local_alias; /* local.dns.DOMAIN, which stands for `local` if that is set */
     struct dns_name local;
+    struct dns_name kube_domain;       /* It is empty unless it differs from the domain. */
     uint32_t ttl, min_ttl, rcache_ttl; /* seconds */
     uint16_t priority;
     size_t scache, rcache, ndots;
