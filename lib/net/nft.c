@@ -15,6 +15,10 @@
 /* A rule's user data is a list of type, length and value, and libnftnl's type 0 is the comment. */
 #define COMMENT_TYPE 0
 #define COMMENT_MAX  128 /* With the NUL; nft shows no longer one. */
+/* The numbers by which nft knows how to print the keys of a set. */
+#define KEY_TYPE_IPV4 7
+#define KEY_TYPE_IPV6 8
+#define ELEMENTS_MAX  1024 /* In one message, because an attribute has less than 64 KiB. */
 
 /* ---- the transaction ---- */
 
@@ -59,6 +63,15 @@ void nft_begin_change(struct nft *t, struct nl_msg *m, uint8_t family, const cha
         begin_with(t, NFT_MSG_NEWTABLE, NLM_F_CREATE);
     else
         batch(t, NFNL_MSG_BATCH_BEGIN);
+}
+
+void nft_begin_replacement(struct nft *t, struct nl_msg *m, uint8_t family, const char *table)
+{
+    nft_begin_change(t, m, family, table, true);
+    begin(t, NFT_MSG_DELTABLE, 0);
+    nl_put_str(m, NFTA_TABLE_NAME, table);
+    begin(t, NFT_MSG_NEWTABLE, NLM_F_CREATE);
+    nl_put_str(m, NFTA_TABLE_NAME, table);
 }
 
 /* Closing such a socket waits until the kernel has freed what was removed lately, by anybody: 8 ms
@@ -225,6 +238,12 @@ void nft_base_chain(struct nft *t, const char *name, const char *type, uint32_t 
 
 /* ---- rules ---- */
 
+void nft_flush(struct nft *t)
+{
+    begin(t, NFT_MSG_DELRULE, 0);
+    nl_put_str(t->m, NFTA_RULE_TABLE, t->table);
+}
+
 void nft_rule(struct nft *t, const char *name)
 {
     begin(t, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
@@ -337,6 +356,44 @@ static void immediate(struct nft *t, uint32_t reg, const void *p, size_t n)
     expr_end(t, x);
 }
 
+/* ---- sets ---- */
+
+void nft_address_set(struct nft *t, const char *name, uint8_t family, struct slice addresses)
+{
+    const size_t size = ip_len(&(struct ip){family});
+
+    begin(t, NFT_MSG_NEWSET, NLM_F_CREATE);
+    nl_put_str(t->m, NFTA_SET_TABLE, t->table);
+    nl_put_str(t->m, NFTA_SET_NAME, name);
+    nl_put_b32(t->m, NFTA_SET_ID, 0); /* It is required, although rules use the name. */
+    nl_put_b32(t->m, NFTA_SET_FLAGS, NFT_SET_CONSTANT);
+    nl_put_b32(t->m, NFTA_SET_KEY_TYPE, family == AF_INET ? KEY_TYPE_IPV4 : KEY_TYPE_IPV6);
+    nl_put_b32(t->m, NFTA_SET_KEY_LEN, (uint32_t)size);
+    const size_t description = nl_nest(t->m, NFTA_SET_DESC);
+    nl_put_b32(t->m, NFTA_SET_DESC_SIZE, (uint32_t)(addresses.n / size));
+    nl_nest_end(t->m, description);
+    while (addresses.n) {
+        begin(t, NFT_MSG_NEWSETELEM, NLM_F_CREATE);
+        nl_put_str(t->m, NFTA_SET_ELEM_LIST_TABLE, t->table);
+        nl_put_str(t->m, NFTA_SET_ELEM_LIST_SET, name);
+        const size_t list = nl_nest(t->m, NFTA_SET_ELEM_LIST_ELEMENTS);
+        for (size_t i = 0; i < ELEMENTS_MAX && addresses.n; i++) {
+            const size_t element = nl_nest(t->m, NFTA_LIST_ELEM);
+            value(t, NFTA_SET_ELEM_KEY, addresses.p, size);
+            nl_nest_end(t->m, element);
+            addresses = slice_skip(addresses, size);
+        }
+        nl_nest_end(t->m, list);
+    }
+}
+
+void nft_set_remove(struct nft *t, const char *name)
+{
+    begin(t, NFT_MSG_DELSET, 0);
+    nl_put_str(t->m, NFTA_SET_TABLE, t->table);
+    nl_put_str(t->m, NFTA_SET_NAME, name);
+}
+
 /* ---- conditions ---- */
 
 void nft_is_proto(struct nft *t, uint8_t proto)
@@ -399,10 +456,15 @@ void nft_is_out_by(struct nft *t, const char *ifname)
 }
 
 /* Where the addresses stand in either family's header. */
+static uint32_t address_offset(const struct ip *like, bool source)
+{
+    return (like->family == AF_INET ? 12 : 8) + (source ? 0 : (uint32_t)ip_len(like));
+}
+
 static void is_address(struct nft *t, bool source, const struct cidr *c, enum nft_cmp_ops op)
 {
     size_t n = ip_len(&c->ip);
-    uint32_t offset = (c->ip.family == AF_INET ? 12 : 8) + (source ? 0 : (uint32_t)n);
+    uint32_t offset = address_offset(&c->ip, source);
     struct ip first = cidr_first(c), bits = cidr_mask(c);
 
     payload(t, NFT_PAYLOAD_NETWORK_HEADER, offset, n);
@@ -431,6 +493,49 @@ void nft_has_mark(struct nft *t, uint32_t bits)
 void nft_is_to(struct nft *t, const struct cidr *c, bool is)
 {
     is_address(t, false, c, is ? NFT_CMP_EQ : NFT_CMP_NEQ);
+}
+
+void nft_is_family(struct nft *t, uint8_t family)
+{
+    load(t, "meta", NFTA_META_DREG, NFTA_META_KEY, NFT_META_NFPROTO);
+    compare(t, NFT_CMP_EQ, &family, sizeof(family));
+}
+
+void nft_is_established(struct nft *t)
+{
+    uint32_t bits = NF_CT_STATE_BIT(IP_CT_ESTABLISHED) | NF_CT_STATE_BIT(IP_CT_RELATED), zero = 0;
+
+    load(t, "ct", NFTA_CT_DREG, NFTA_CT_KEY, NFT_CT_STATE);
+    mask(t, &bits, sizeof(bits));
+    compare(t, NFT_CMP_NEQ, &zero, sizeof(zero));
+}
+
+void nft_is_between(struct nft *t, enum nft_payload_bases header, uint32_t offset,
+                    const void *first, const void *last, size_t n)
+{
+    const bool single = memcmp(first, last, n) == 0;
+
+    payload(t, header, offset, n);
+    compare(t, single ? NFT_CMP_EQ : NFT_CMP_GTE, first, n);
+    if (!single)
+        compare(t, NFT_CMP_LTE, last, n);
+}
+
+void nft_is_in_range(struct nft *t, bool source, const struct ip *first, const struct ip *last)
+{
+    nft_is_between(t, NFT_PAYLOAD_NETWORK_HEADER, address_offset(first, source), first->b, last->b,
+                   ip_len(first));
+}
+
+void nft_is_in_set(struct nft *t, bool source, uint8_t family, const char *set)
+{
+    const struct ip like = {family};
+
+    payload(t, NFT_PAYLOAD_NETWORK_HEADER, address_offset(&like, source), ip_len(&like));
+    struct expr x = expr(t, "lookup");
+    nl_put_b32(t->m, NFTA_LOOKUP_SREG, NFT_REG_1);
+    nl_put_str(t->m, NFTA_LOOKUP_SET, set);
+    expr_end(t, x);
 }
 
 /* ---- what follows ---- */

@@ -14,7 +14,7 @@
 
 struct nft {
     struct nl_msg *m;
-    uint8_t family;    /* AF_INET, AF_INET6: of the table */
+    uint8_t family;    /* AF_INET, AF_INET6, or NFPROTO_INET for both: of the table */
     const char *table; /* borrowed */
     size_t rule;       /* the nest of the rule that is being built */
 };
@@ -29,6 +29,8 @@ void nft_begin_removal(struct nft *t, struct nl_msg *m, uint8_t family, const ch
 /* Begins a transaction that changes a table. With `create` the table is made if it is missing. */
 void nft_begin_change(struct nft *t, struct nl_msg *m, uint8_t family, const char *table,
                       bool create);
+/* Begins a transaction that makes the table anew, whether or not there is one. */
+void nft_begin_replacement(struct nft *t, struct nl_msg *m, uint8_t family, const char *table);
 /* Sends it in the present namespace: 0 or a negated errno; then nothing has changed. */
 int nft_commit(struct nft *t);
 bool nft_table_exists(uint8_t family, const char *table);
@@ -57,6 +59,12 @@ void nft_base_chain(struct nft *t, const char *name, const char *type, uint32_t 
 /* A chain that rules jump to. */
 void nft_chain(struct nft *t, const char *name);
 
+/* A constant set of addresses of one family, which follow each other as they are on the wire. */
+void nft_address_set(struct nft *t, const char *name, uint8_t family, struct slice addresses);
+void nft_set_remove(struct nft *t, const char *name);
+
+/* Removes the rules of all chains. */
+void nft_flush(struct nft *t);
 void nft_rule(struct nft *t, const char *chain);
 void nft_rule_end(struct nft *t);
 /* Follows nft_rule_end. nft and iptables both show the text, which has at most 127 bytes. */
@@ -76,6 +84,14 @@ void nft_is_from(struct nft *t, const struct cidr *c); /* its source */
 void nft_is_not_from(struct nft *t, const struct cidr *c);
 void nft_has_mark(struct nft *t, uint32_t bits); /* All these bits of its mark are set. */
 void nft_is_to(struct nft *t, const struct cidr *c, bool is);
+void nft_is_family(struct nft *t, uint8_t family);
+void nft_is_established(struct nft *t); /* It belongs or is related to a known connection. */
+/* The n bytes at this offset of a header, as a big-endian number, are from first to last. */
+void nft_is_between(struct nft *t, enum nft_payload_bases header, uint32_t offset,
+                    const void *first, const void *last, size_t n);
+/* These two look at the source address, or else at the destination. */
+void nft_is_in_range(struct nft *t, bool source, const struct ip *first, const struct ip *last);
+void nft_is_in_set(struct nft *t, bool source, uint8_t family, const char *set);
 
 /* What becomes of it. */
 void nft_jump(struct nft *t, const char *chain);
