@@ -37,6 +37,7 @@ static void stop(struct daemon *d, int result)
     if (d->server)
         io_server_stop(d->server, 0, NULL, NULL);
     prefix_cache_close(take_ptr(&d->cache));
+    enforcer_stop(&d->enforcer);
     close_handle(&d->monitor);
     close_handle(&d->soon);
     close_handle(&d->resync);
@@ -245,6 +246,8 @@ static int start(struct daemon *d, const struct options *o, struct err *e)
             d->former_device[f] = kernel_find_device(d->host.fd, &previous[f].ip);
     if (r == 0 && o->state_dir)
         saved_load(&d->saved, o, previous);
+    if (r == 0)
+        r = enforcer_start(&d->enforcer, &d->host, previous, e);
     if (r == 0)
         r = holder_init(&d->holder, &d->host, previous, e);
     if (r == 0 && (o->healthz_port || slice_str(o->metrics_socket).n))

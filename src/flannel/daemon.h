@@ -12,6 +12,7 @@
 #include "etcd-client/cache/prefix_cache.h"
 #include "flannel/firewall.h"
 #include "flannel/holder.h"
+#include "flannel/policy/enforcer.h"
 #include "flannel/saved.h"
 #include "io/daemon.h"
 #include "io/server.h"
@@ -28,6 +29,7 @@ enum part {
     PART_FILE,
     PART_UPLINK_FILE,
     PART_STATE,
+    PART_POLICY,
     PARTS
 };
 
@@ -37,6 +39,7 @@ struct daemon {
     struct holder holder;
     struct uplink_history uplinks;
     struct firewall firewall;
+    struct enforcer enforcer;
     struct saved saved;
     struct prefix_cache *cache;
 

@@ -38,6 +38,12 @@ static const struct opt rows[] = {
     OPT_BOOL("iptables-forward-rules", O, forward_rules, .def = "true", .help = "Accept the network's traffic in the chain FORWARD of iptables"),
     OPT_U64("iptables-resync", O, resync_s, .def = "5", .min = 0, .max = 86400, .unit = "seconds", .help = "Time between two checks of all devices, routes and rules; 0 counts as 1"),
     OPT_BOOL("vxlan-checksum-offload", O, checksum_offload, .help = "Let VXLAN devices offload checksums, which is faster but corrupts packets with some drivers"),
+    OPT_LIST("network-policy-api", O, policy_api, .arg = "URL,...", .help = "API servers of Kubernetes, whose network policies are then enforced"),
+    OPT_STR("network-policy-cafile", O, policy_cafile, .arg = "FILE", .help = "Their certificate authority"),
+    OPT_STR("network-policy-certfile", O, policy_certfile, .arg = "FILE", .help = "Client certificate for them"),
+    OPT_STR("network-policy-keyfile", O, policy_keyfile, .arg = "FILE", .help = "Key of that certificate"),
+    OPT_STR("network-policy-node", O, policy_node, .arg = "NAME", .help = "This host's name in Kubernetes"),
+    OPT_STR("network-policy-cni-dir", O, policy_cni_dir, .def = "/var/lib/cni", .arg = "DIR", .help = "Where the CNI plugins record pods"),
     OPT_STR("healthz-ip", O, healthz_ip, .def = "0.0.0.0", .arg = "IP", .help = "Address for /healthz, /readyz and /metrics"),
     OPT_U64("healthz-port", O, healthz_port, .def = "0", .min = 0, .max = UINT16_MAX, .help = "Port for them; 0 turns them off"),
     OPT_STR("metrics-socket", O, metrics_socket, .def = "", .arg = "PATH", .help = "Unix socket on which they are served, with or without a port"),
@@ -111,6 +117,13 @@ static int check(struct options *o, struct err *e)
         return err_set(e, ERR_USAGE, "--etcd-endpoints and --subnet-file must not be empty");
     if (o->ttl_ns % NS_PER_S)
         return err_set(e, ERR_USAGE, "--subnet-lease-ttl must be whole seconds");
+    if (options_have_policies(o) && (!or_null(o->policy_node) || !or_null(o->policy_cni_dir)))
+        return err_set(e, ERR_USAGE,
+                       "--network-policy-node and --network-policy-cni-dir must not be empty");
+    if (!options_have_policies(o) &&
+        (or_null(o->policy_node) || or_null(o->policy_cafile) || or_null(o->policy_certfile) ||
+         or_null(o->policy_keyfile) || opt_given(&o->set, "network-policy-cni-dir")))
+        return err_set(e, ERR_USAGE, "the other --network-policy flags need --network-policy-api");
     if (!or_null(o->state_dir))
         free(take_ptr(&o->state_dir));
     derive_keys(o);

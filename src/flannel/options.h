@@ -20,6 +20,8 @@ struct options {
     bool ip_masq, no_random_ports, forward_rules, blackhole, checksum_offload;
     char *healthz_ip, *metrics_socket;
     uint64_t healthz_port, verbosity;
+    char **policy_api; /* NULL or empty if no policies are enforced. */
+    char *policy_cafile, *policy_certfile, *policy_keyfile, *policy_node, *policy_cni_dir;
     bool kube, version;
 
     /* These are derived from the flags. */
@@ -30,6 +32,11 @@ struct options {
     struct client_conf client;
     struct opt_set set;
 };
+
+static inline bool options_have_policies(const struct options *o)
+{
+    return o->policy_api && o->policy_api[0];
+}
 
 /* Fills the zeroed o, which must not move afterwards. Returns 0, 1 if it has printed the help or
  * the version, or a negative code. Call options_deinit in every case. */

@@ -383,6 +383,7 @@ int daemon_reconcile(struct daemon *d, struct err *e)
     const struct key_tree *keys = prefix_cache_keys(d->cache) ?: fallback;
     int r = keys ? follow_config(d, keys, e) : 0;
 
+    report(d, PART_POLICY, d->enforcer.problem.code, &d->enforcer.problem);
     if (r < 0 || !keys || !d->backend)
         return r;
     const bool check = d->check || !d->prepared;

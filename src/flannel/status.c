@@ -35,7 +35,7 @@ static void reply_metrics(const struct daemon *d, struct http_exchange *x)
         {"flannel_rule_changes_total", "Times that the rules of a chain were replaced.", METRIC_COUNTER, METRIC_U64(&d->firewall.changes)},
     };
     /* clang-format on */
-    int r = metrics_render(rows, ARRAY_LEN(rows), &out);
+    int r = metrics_render(rows, ARRAY_LEN(rows), &out) ?: enforcer_metrics(&d->enforcer, &out);
     http_reply(x, r < 0 ? 500 : 200, METRICS_CONTENT_TYPE, buf_slice(&out));
 }
 

@@ -1,0 +1,219 @@
+#include "flannel/policy/enforcer.h"
+
+#include "base/log.h"
+#include "base/metrics.h"
+#include "flannel/policy/cni_leases.h"
+
+/* Other hosts' pods may change all the time. So after an update it rests this many times as long,
+ * but not so long that people notice. */
+#define REST_FACTOR 19
+#define REST_MAX_MS 1000
+/* While unknown addresses are held closed, a new pod outside Kubernetes waits up to this long. */
+#define LEASES_MS 250
+
+#define POLICIES   "/apis/networking.k8s.io/v1/networkpolicies"
+#define NAMESPACES "/api/v1/namespaces"
+#define PODS       "/api/v1/pods?fieldSelector=status.phase!%3DSucceeded,status.phase!%3DFailed"
+
+static void update(uv_timer_t *timer);
+
+static void schedule(struct enforcer *n)
+{
+    const uint64_t now_ms = uv_now(n->host->loop);
+    const bool rests = !n->cluster.urgent && now_ms < n->rest_until_ms;
+
+    uv_timer_start(&n->timer, update, rests ? n->rest_until_ms - now_ms : 0, 0);
+}
+
+static void on_change(void *ctx)
+{
+    struct enforcer_watch *w = ctx;
+
+    w->enforcer->changed = true;
+    schedule(w->enforcer);
+}
+
+static void on_state(void *ctx, const char *problem)
+{
+    struct enforcer_watch *w = ctx;
+
+    w->current = !problem;
+    w->failure = (struct err){0};
+    if (problem)
+        err_say(&w->failure, ERR_UNAVAILABLE, "cannot follow %s", problem);
+    schedule(w->enforcer);
+}
+
+static int watch(struct enforcer *n, struct enforcer_watch *w,
+                 const struct kube_collection *collections, size_t count)
+{
+    const struct options *o = n->host->options;
+    const struct kube_reflector_conf conf = {.loop = n->host->loop,
+                                             .servers = o->policy_api,
+                                             .ca_file = o->policy_cafile,
+                                             .cert_file = o->policy_certfile,
+                                             .key_file = o->policy_keyfile,
+                                             .user_agent = "stead-flanneld/" STEAD_VERSION,
+                                             .on_state = on_state,
+                                             .on_change = on_change,
+                                             .ctx = w};
+
+    *w = (struct enforcer_watch){n};
+    return kube_reflector_new(&conf, collections, count, &w->reflector, &w->failure);
+}
+
+/* Returns whether all objects that the ruleset depends on are known. */
+static bool follow_pods(struct enforcer *n)
+{
+    struct cluster *c = &n->cluster;
+    const struct kube_collection collections[] = {{PODS, &kube_store_ops, &c->pods},
+                                                  {NAMESPACES, &kube_store_ops, &c->namespaces}};
+
+    if (c->policies.objects.map.n == 0) {
+        kube_reflector_close(n->pods.reflector);
+        n->pods = (struct enforcer_watch){.current = true};
+        kube_store_deinit(&c->pods);
+        kube_store_deinit(&c->namespaces);
+        return c->policies.listed;
+    }
+    if (!n->pods.reflector && watch(n, &n->pods, collections, ARRAY_LEN(collections)) < 0)
+        return false;
+    return c->pods.listed && c->namespaces.listed;
+}
+
+static bool has_starting_pod(const struct cluster *c)
+{
+    map_for_each (it, &c->pods.objects.map) {
+        const struct pod *pod = it->value;
+        if (pod->local && pod->starting)
+            return true;
+    }
+    return false;
+}
+
+static void read_host(struct enforcer *n, struct err *e)
+{
+    struct cluster *c = &n->cluster;
+    struct buf others[FAMILIES] = {{.max = SIZE_MAX}, {.max = SIZE_MAX}};
+
+    if (has_starting_pod(c))
+        (void)cni_leases_of_others(n->host->options->policy_cni_dir, others, e);
+    for (enum family f = V4; f < FAMILIES; f++) {
+        const struct cidr subnet = holds_subnet(n->host) ? n->host->self.subnet[f] : c->subnet[f];
+
+        n->changed |= !cidr_eq(&subnet, &c->subnet[f]) ||
+                      !slice_eq(buf_slice(&others[f]), buf_slice(&c->others[f]));
+        c->subnet[f] = subnet;
+        buf_deinit(&c->others[f]);
+        c->others[f] = others[f];
+    }
+}
+
+/* It goes on after a problem, and each later one replaces it in e as the graver. */
+static void enforce(struct enforcer *n, struct err *e)
+{
+    const uint64_t now_ms = uv_now(n->host->loop);
+    struct ruleset rules = {0};
+
+    n->invalid = 0;
+    map_for_each (it, &n->cluster.policies.objects.map) {
+        const struct policy *p = it->value;
+        if (p->problem && n->invalid++ == 0)
+            err_say(e, ERR_MALFORMED, "%s allows nothing: %s", p->name, p->problem);
+    }
+    read_host(n, e);
+    if (n->changed) {
+        n->counts = cluster_compile(&n->cluster, &rules);
+        filter_want(&n->filter, &rules);
+        n->changed = false;
+    }
+    if (n->filter.wanted.truncated)
+        err_say(e, ERR_LIMIT,
+                "they need too many rules or sets, so some allowed traffic is dropped");
+    if (n->filter.wanted.n)
+        (void)filter_check_bridges(e);
+    if (!n->filter.installed || now_ms >= n->check_at_ms) {
+        n->check_at_ms = now_ms + n->host->options->resync_s * 1000;
+        (void)filter_sync(&n->filter, e);
+    }
+}
+
+static void update(uv_timer_t *timer)
+{
+    struct enforcer *n = timer->data;
+    struct err e = {0};
+
+    uv_update_time(timer->loop);
+    const uint64_t began_ms = uv_now(timer->loop);
+    n->cluster.urgent = false;
+    if (follow_pods(n))
+        enforce(n, &e);
+    if (n->policies.failure.code || n->pods.failure.code)
+        e = n->policies.failure.code ? n->policies.failure : n->pods.failure;
+    if (e.code)
+        err_wrap(&e, e.code, "network policies");
+    if (strcmp(e.msg, n->problem.msg) != 0)
+        n->host->wake(n->host, false);
+    n->problem = e;
+
+    uv_update_time(timer->loop);
+    const uint64_t now_ms = uv_now(timer->loop);
+    const uint64_t check_ms =
+        n->check_at_ms > now_ms ? n->check_at_ms - now_ms : n->host->options->resync_s * 1000;
+    n->rest_until_ms = now_ms + MIN((now_ms - began_ms + 1) * REST_FACTOR, (uint64_t)REST_MAX_MS);
+    uv_timer_start(timer, update, n->counts.starting && n->filter.installed ? LEASES_MS : check_ms,
+                   0);
+}
+
+int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[static FAMILIES],
+                   struct err *e)
+{
+    const struct kube_collection policies = {POLICIES, &kube_store_ops, &n->cluster.policies};
+
+    if (!options_have_policies(h->options)) {
+        /* It may belong to the flanneld of another network. */
+        if (filter_table_exists())
+            log_warn(FLANNELD, "this host has rules of network policies; if they are left over, "
+                               "run `nft delete table inet " FILTER_TABLE "`");
+        return 0;
+    }
+    *n = (struct enforcer){.host = h, .filter.fd = -1};
+    cluster_init(&n->cluster, h->options->policy_node);
+    memcpy(n->cluster.subnet, subnet, sizeof n->cluster.subnet);
+    uv_timer_init(h->loop, &n->timer);
+    n->timer.data = n;
+    const int r = watch(n, &n->policies, &policies, 1);
+    return r < 0 ? err_say(e, r, "--network-policy-api: %s", n->policies.failure.msg) : 0;
+}
+
+void enforcer_stop(struct enforcer *n)
+{
+    if (!take_ptr(&n->host))
+        return;
+    kube_reflector_close(n->policies.reflector);
+    kube_reflector_close(n->pods.reflector);
+    uv_close((uv_handle_t *)&n->timer, NULL);
+    cluster_deinit(&n->cluster);
+    filter_deinit(&n->filter);
+}
+
+int enforcer_metrics(const struct enforcer *n, struct buf *out)
+{
+    const bool current = n->policies.current && n->pods.current && n->filter.installed;
+    const uint64_t policies = n->cluster.policies.objects.map.n, rules = n->filter.wanted.n;
+    const uint64_t pods = n->cluster.pods.objects.map.n;
+    /* clang-format off */
+    const struct metric rows[] = {
+        {"flannel_policy_current", "Whether changes in Kubernetes are arriving and reach the kernel.", METRIC_GAUGE, METRIC_BOOL(&current)},
+        {"flannel_policy_pending", "Whether a change has arrived and waits for the next update.", METRIC_GAUGE, METRIC_BOOL(&n->changed)},
+        {"flannel_policy_policies", "Network policies in the cluster.", METRIC_GAUGE, METRIC_U64(&policies)},
+        {"flannel_policy_invalid", "Policies that are not understood, and allow nothing.", METRIC_GAUGE, METRIC_U64(&n->invalid)},
+        {"flannel_policy_pods", "Pods of the cluster that are being followed.", METRIC_GAUGE, METRIC_U64(&pods)},
+        {"flannel_policy_isolated_pods", "Pods of this host that a policy selects.", METRIC_GAUGE, METRIC_U64(&n->counts.isolated)},
+        {"flannel_policy_starting_pods", "Isolated pods whose address is not known yet.", METRIC_GAUGE, METRIC_U64(&n->counts.starting)},
+        {"flannel_policy_rules", "Rules that the policies need on this host.", METRIC_GAUGE, METRIC_U64(&rules)},
+        {"flannel_policy_changes_total", "Times that the table was replaced or removed.", METRIC_COUNTER, METRIC_U64(&n->filter.changes)},
+    };
+    /* clang-format on */
+    return n->host ? metrics_render(rows, ARRAY_LEN(rows), out) : 0;
+}
