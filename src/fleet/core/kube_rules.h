@@ -9,9 +9,11 @@
 /* The addons that can be disabled. */
 #define ADDON_ENCRYPTION "encryption"
 #define ADDON_METRICS    "metrics-server"
+#define ADDON_POLICIES   "network-policy"
 #define ADDON_POD_RIGHTS "pod-security"
 #define ADDON_VAULT      "vault-login"
-#define ADDON_NAMES      ADDON_ENCRYPTION "," ADDON_METRICS "," ADDON_POD_RIGHTS "," ADDON_VAULT
+#define ADDON_NAMES                                                                                \
+    ADDON_ENCRYPTION "," ADDON_METRICS "," ADDON_POLICIES "," ADDON_POD_RIGHTS "," ADDON_VAULT
 
 bool kube_has_addon(const struct settings *s, const char *name);
 

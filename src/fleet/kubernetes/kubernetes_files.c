@@ -32,10 +32,12 @@ static_assert(PORT_KUBE_PROXY == 2393, "API_URL names the proxy's port");
 static const char *const kubeconfigs[] = {"kube-admin", "kube-controller-manager", "kube-scheduler",
                                           "kubelet", "kube-proxy"};
 
-/* The name is that of rkt's network, so that both kinds of pods share the addresses' leases. */
-static const char network[] = "{\"cniVersion\": \"1.0.0\", \"name\": \"pods\", \"plugins\": [\n"
-                              "  {\"type\": \"flannel\", \"delegate\": {\"isDefaultGateway\": "
-                              "true, \"hairpinMode\": true}}]}\n";
+/* The name is that of rkt's network, so that both kinds of pods share the addresses' leases.
+ * flanneld tells them apart by the mark, which release 0.3 did not write. */
+#define NETWORK(mark)                                                                              \
+    "{\"cniVersion\": \"1.0.0\", \"name\": \"pods\", \"plugins\": [\n"                             \
+    "  {\"type\": \"flannel\", \"delegate\": {\"isDefaultGateway\": true, \"hairpinMode\": "       \
+    "true" mark "}}]}\n"
 
 /* Their order says only which of them issues. */
 static bool has_same_cas(struct fleet *f, const char *known, const char *now)
@@ -96,10 +98,11 @@ int kubernetes_dir_in_use(struct fleet *f, const char **ret, struct err *e)
 }
 
 /* Returns the line, unless the operator's text sets its key. */
-static const char *by_default(enum merge_format format, const char *original, const char *line)
+static const char *by_default(const char *original, const char *line)
 {
-    return merge_has_key(format, slice_str(original), slice_of(line, strcspn(line, "=:"))) ? ""
-                                                                                           : line;
+    return merge_has_key(MERGE_YAML, slice_str(original), slice_of(line, strcspn(line, ":")))
+               ? ""
+               : line;
 }
 
 /* clang-format off */
@@ -128,20 +131,22 @@ static const char *server_flags(struct fleet *f)
 }
 
 /* A Node's podCIDR cannot change, so its subnet is kept until the machine is removed. */
-static const char *node_flags(struct fleet *f, const char *original)
+static const char *node_flags(struct fleet *f)
 {
     const char *other = strchr(f->roster.settings.pod_network, ',') ? host_other_address(f) : "";
+    const char *policies = text_fmt(&f->a,
+        "FLANNELD_NETWORK_POLICY_API=" API_URL "\n"
+        "FLANNELD_NETWORK_POLICY_CAFILE=" KUBE_CA_FILE "\n"
+        "FLANNELD_NETWORK_POLICY_CERTFILE=" PEM("kube-flannel") "\n"
+        "FLANNELD_NETWORK_POLICY_KEYFILE=" PEM("kube-flannel") "\n"
+        "FLANNELD_NETWORK_POLICY_NODE=%s\n", f->self.name);
 
     return text_fmt(&f->a,
         "KUBELET_FLAGS=\"--tls-cert-file=" PEM("kubelet-server") " --tls-private-key-file=" PEM("kubelet-server") "%s\"\n"
         "FLANNELD_SUBNET_LEASE_TTL=87600h\n"
-        "%s"
-        "FLANNELD_NETWORK_POLICY_CAFILE=" KUBE_CA_FILE "\n"
-        "FLANNELD_NETWORK_POLICY_CERTFILE=" PEM("kube-flannel") "\n"
-        "FLANNELD_NETWORK_POLICY_KEYFILE=" PEM("kube-flannel") "\n"
-        "FLANNELD_NETWORK_POLICY_NODE=%s\n",
+        "%s",
         *other ? text_fmt(&f->a, " --node-ip=%s,%s", f->self.address, other) : "",
-        by_default(MERGE_ENV, original, "FLANNELD_NETWORK_POLICY_API=" API_URL "\n"), f->self.name);
+        kube_has_addon(&f->roster.settings, ADDON_POLICIES) ? policies : "");
 }
 
 const char *kubernetes_settings(struct fleet *f, const char *original)
@@ -159,7 +164,7 @@ const char *kubernetes_settings(struct fleet *f, const char *original)
         " -kube-key " PEM("kube-skydns") "%s\"\n"
         "%s%s",
         f->kubernetes_dir, f->self.name, f->self.address, s->pod_network, kube_service_networks(s),
-        addons ? " -kube-domain cluster.local" : "", addons ? node_flags(f, original) : "",
+        addons ? " -kube-domain cluster.local" : "", addons ? node_flags(f) : "",
         addons && f->self.role == ROLE_SERVER ? server_flags(f) : "");
 }
 
@@ -178,9 +183,9 @@ const char *kubernetes_kubelet_settings(struct fleet *f, const char *original)
         "authentication: {x509: {clientCAFile: " KUBE_CA_FILE "}}\n"
         "clusterDNS: [\"%s\"]\n"
         "%s%s%s", f->self.address, f->self.address,
-        by_default(MERGE_YAML, original, addons ? "clusterDomain: cluster.local\n" : "clusterDomain: skydns.local\n"),
-        by_default(MERGE_YAML, original, "failSwapOn: false\n"),
-        access(RESOLVED_FILE, F_OK) == 0 ? by_default(MERGE_YAML, original, "resolvConf: " RESOLVED_FILE "\n") : "");
+        by_default(original, addons ? "clusterDomain: cluster.local\n" : "clusterDomain: skydns.local\n"),
+        by_default(original, "failSwapOn: false\n"),
+        access(RESOLVED_FILE, F_OK) == 0 ? by_default(original, "resolvConf: " RESOLVED_FILE "\n") : "");
 }
 
 /* The first provider writes, and both read. */
@@ -237,6 +242,7 @@ int kubernetes_write_files(struct fleet *f, struct err *e)
 {
     int r = fleet_make_dir(KUBECONFIG_DIR, 0755, e) ?: fleet_make_dir(NETWORK_DIR, 0755, e);
     struct err other = {0};
+    const char *network = "";
 
     if (kubernetes_check_network(&other) < 0)
         fprintf(stderr, "    warning: %s\n", other.msg);
@@ -245,8 +251,9 @@ int kubernetes_write_files(struct fleet *f, struct err *e)
         if (identity_applies(id, &f->roster.settings, &f->self))
             r = fleet_write_file(f, kubeconfig_file(f, id->name), kubeconfig(f, id), 0644, NULL, e);
     }
-    if (r == 0 && access(NETWORK_FILE, F_OK) < 0)
-        r = fleet_write_file(f, NETWORK_FILE, network, 0644, NULL, e);
+    if (r == 0 && (fleet_read_file(f, NETWORK_FILE, &network, e) == -ENOENT ||
+                   strcmp(network, NETWORK("")) == 0))
+        r = fleet_write_file(f, NETWORK_FILE, NETWORK(", \"kubernetes\": true"), 0644, NULL, e);
     if (r < 0 || f->self.role != ROLE_SERVER)
         return r;
     r = write_keys(f, e) ?: fleet_make_dir("/root/.kube", 0700, e);
