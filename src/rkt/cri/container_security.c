@@ -15,6 +15,7 @@
 #include "rkt/engine/apparmor.h"
 #include "rkt/prepare/env.h"
 #include "rkt/prepare/filter.h"
+#include "rkt/prepare/syscall_groups.h"
 #include "rkt/prepare/user.h"
 
 #define PROFILE_MAX (1 << 20) /* bytes; Docker's default has 13,000 */
@@ -74,16 +75,15 @@ static const char *default_filter(uint64_t caps, struct arena *a)
         {CAP_SYS_ADMIN,
          "bpf,clone,clone3,fanotify_init,fsconfig,fsmount,fsopen,fspick,mount,mount_setattr,"
          "move_mount,open_tree,perf_event_open,pivot_root,quotactl,setdomainname,sethostname,"
-         "setns,syslog,umount,umount2,unshare"},
-        {CAP_DAC_READ_SEARCH, "name_to_handle_at,open_by_handle_at"},
+         "lookup_dcookie,quotactl_fd,setns,syslog,umount,umount2,unshare"},
+        {CAP_DAC_READ_SEARCH, "open_by_handle_at"},
         {CAP_SYS_BOOT, "reboot"},
         {CAP_SYS_MODULE, "delete_module,finit_module,init_module"},
-        {CAP_SYS_NICE, "get_mempolicy,mbind,set_mempolicy"},
+        {CAP_SYS_NICE, "get_mempolicy,mbind,set_mempolicy,set_mempolicy_home_node"},
         {CAP_SYS_PACCT, "acct"},
-        {CAP_SYS_PTRACE,
-         "kcmp,pidfd_getfd,process_madvise,process_vm_readv,process_vm_writev,ptrace"},
+        {CAP_SYS_PTRACE, "kcmp,pidfd_getfd,process_madvise"},
         {CAP_SYS_RAWIO, "ioperm,iopl"},
-        {CAP_SYS_TIME, "adjtimex,clock_adjtime,clock_settime,settimeofday,stime"},
+        {CAP_SYS_TIME, "clock_settime,clock_settime64,settimeofday,stime"},
         {CAP_SYS_TTY_CONFIG, "vhangup"},
         {CAP_SYSLOG, "syslog"},
         {CAP_BPF, "bpf"},
@@ -95,7 +95,7 @@ static const char *default_filter(uint64_t caps, struct arena *a)
         if (caps >> more[i].cap & 1)
             calls = text_printf(a, "%s%s,", calls, more[i].calls);
     return calls && *calls
-               ? text_printf(a, "mode=retain,errno=EPERM,%s@rkt/default-whitelist", calls)
+               ? text_printf(a, "mode=retain,errno=ENOSYS,%s" SYSCALLS_DEFAULT_FILTER, calls)
                : NULL;
 }
 

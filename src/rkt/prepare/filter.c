@@ -127,6 +127,8 @@ static int fill(const struct filter *f, const struct app_limits *l, uint32_t ref
         r = add_words(f, SCMP_ACT_ALLOW, syscalls_needed);
         if (r == 0)
             r = add_items(f, SCMP_ACT_ALLOW, l->syscalls);
+        if (r == 0 && filter_has(l->syscalls, SYSCALLS_DEFAULT_FILTER))
+            r = add_words(f, SCMP_ACT_ERRNO(EPERM), syscalls_forbidden);
         return r < 0 ? r : add_words(f, SCMP_ACT_ERRNO(ENOSYS), syscalls_late);
     case SECCOMP_DEFAULT:
         break;
@@ -259,7 +261,7 @@ int filter_profile_text(const struct app_limits *limits, struct buf *out)
 
     int r = buf_printf(out,
                        "stead " STEAD_VERSION
-                       " short sockets libseccomp %u.%u.%u arch %x mode %d%s errno %s\n",
+                       " short sockets ptrace libseccomp %u.%u.%u arch %x mode %d%s errno %s\n",
                        v->major, v->minor, v->micro, seccomp_arch_native(), l.seccomp,
                        l.seccomp_within ? " within" : "", l.seccomp_errno ? l.seccomp_errno : "-");
     for (const char *const *s = l.syscalls; r == 0 && s && *s; s++)

@@ -1,6 +1,6 @@
 #include "rkt/prepare/syscall_groups.h"
 
-/* Upstream's list of 2016, with what kernels got since and libraries use. Not in it: clone3, whose
+/* It has all that containerd 2.4 allows without a capability. Not in it: clone3, whose
  * flags no filter can see, so that the answer "no such call" leads to clone, where it can; syslog,
  * which shows the host's; io_uring, where most holes of the last years were. clone itself is
  * allowed without new namespaces, which only a filter knows to say. */
@@ -48,7 +48,13 @@ const char syscalls_allowed[] =
     "timer_getoverrun timer_gettime timer_gettime64 timer_settime timer_settime64 "
     "timerfd_create timerfd_gettime timerfd_gettime64 timerfd_settime timerfd_settime64 times "
     "tkill truncate truncate64 ugetrlimit umask uname unlink unlinkat utime utimensat "
-    "utimensat_time64 utimes vfork vmsplice wait4 waitid waitpid write writev";
+    "utimensat_time64 utimes vfork vmsplice wait4 waitid waitpid write writev "
+    "cachestat futex_requeue futex_wait futex_wake getxattrat listmount listxattrat "
+    "lsm_get_self_attr lsm_list_modules lsm_set_self_attr map_shadow_stack mseal removexattrat "
+    "setxattrat sigprocmask statmount uretprobe "
+    /* The kernel checks these itself. They stay in the next list for those who name it. */
+    "adjtimex clock_adjtime clock_adjtime64 name_to_handle_at process_vm_readv process_vm_writev "
+    "ptrace";
 
 const char syscalls_forbidden[] =
     "_sysctl acct add_key adjtimex bpf clock_adjtime clock_adjtime64 clock_settime "
@@ -78,6 +84,7 @@ const char syscalls_late[] =
 static const struct {
     const char *name, *words;
 } groups[] = {
+    {SYSCALLS_DEFAULT_FILTER, syscalls_allowed},
     {"@rkt/default-whitelist", syscalls_allowed},
     {"@rkt/default-blacklist", syscalls_forbidden},
     {"@docker/default-whitelist", syscalls_allowed},

@@ -7,6 +7,9 @@
 
 #include "base/slice.h"
 
+/* Retaining this group allows syscalls_allowed, and gives the other forbidden calls EPERM. */
+#define SYSCALLS_DEFAULT_FILTER "@rkt/default-filter"
+
 /* Names with one blank between two. */
 extern const char syscalls_allowed[];   /* "default-whitelist" */
 extern const char syscalls_forbidden[]; /* "default-blacklist", and what kernels got since */
