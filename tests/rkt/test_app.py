@@ -265,12 +265,19 @@ def test_attach_carries_much_in_both_directions(rkt, pod):
 
 
 @pytest.mark.slow
-def test_a_client_that_does_not_read_is_disconnected(rkt, pod):
-    app = pod.start("read line; echo $line; read line; head -c 9000000 /dev/zero", "--stdin=stream", "--log-path=/dev/null")
+def test_a_client_that_does_not_read_holds_up_no_stop(rkt, pod):
+    app = pod.start("trap '' TERM; read line; echo $line; head -c 40000000 /dev/zero", "--stdin=stream", "--log-path=/dev/null")
     client = rkt.start("attach", pod.uuid, stdin=subprocess.PIPE)
-    print("a\nb", file=client.stdin, flush=True)
+    print("a", file=client.stdin, flush=True)
+    assert client.stdout.readline() == "a\n"
+    rkt("app", "stop", pod.uuid, f"--app={app}")
     assert pod.exited(app)["exit_code"] == 0
     assert "closed the connection" in client.communicate()[1]
+
+
+def test_much_data_passes_an_attached_app_both_ways(rkt, pod):
+    pod.start("cat", "--stdin=stream", "--stdin-once", "--log-path=/dev/null")
+    assert len(rkt.start("attach", pod.uuid, stdin=subprocess.PIPE).communicate("x" * 9000000)[0]) == 9000000
 
 
 @pytest.mark.parametrize("flags", [[], ["--pid1"]], ids=str)

@@ -124,6 +124,7 @@ static void stop(struct monitor *m, int32_t ms)
         signal_app(m, SIGCONT); /* A paused app could not act on it. */
     }
     m->stopping = true;
+    relay_stop_waiting(&m->relay);
     if (timeout_ns != STOP_TIMEOUT_NONE && !m->overdue)
         m->kill_at_ns = MIN(m->kill_at_ns, clock_mono_ns(&clock_system) + timeout_ns);
 }
@@ -193,16 +194,21 @@ static int kill_if_due(struct monitor *m)
                : (int)MIN((m->kill_at_ns - now) / NS_PER_MS + 1, (uint64_t)INT32_MAX);
 }
 
-enum { AT_APP, AT_POD, AT_EVENTS, AT_UP, AT_REQUESTS, AT_STDOUT, AT_STDERR, AT_RELAY };
+enum { AT_APP, AT_POD, AT_EVENTS, AT_UP, AT_REQUESTS, AT_STDOUT, AT_STDERR, AT_FULL, AT_RELAY };
 
 static void follow(struct monitor *m)
 {
     for (;;) {
+        const int full = relay_find_full(&m->relay);
         struct pollfd fds[AT_RELAY + RELAY_FDS_MAX] = {
-            {m->process.pidfd, POLLIN},     {m->start.supervisor, POLLIN},
-            {m->process.events, POLLIN},    {m->process.up, POLLIN},
-            {m->start.requests, POLLIN},    {m->process.outputs[0], POLLIN},
-            {m->process.outputs[1], POLLIN}};
+            {m->process.pidfd, POLLIN},
+            {m->start.supervisor, POLLIN},
+            {m->process.events, POLLIN},
+            {m->process.up, POLLIN},
+            {m->start.requests, POLLIN},
+            {full < 0 ? m->process.outputs[0] : -1, POLLIN},
+            {full < 0 ? m->process.outputs[1] : -1, POLLIN},
+            {full, POLLOUT}};
         const size_t n = AT_RELAY + relay_list(&m->relay, fds + AT_RELAY);
 
         if (poll(fds, n, kill_if_due(m)) <= 0)
@@ -244,6 +250,7 @@ static int finish(struct monitor *m, const char **ret_reason)
     app_process_remove(&m->process, m->start.app);
     read_progress(m);
     const int code = app_process_wait(&m->process);
+    relay_stop_waiting(&m->relay);
     for (int i = 0; i < 2; i++) {
         for (int k = 0; k < LAST_READS_MAX && read_output(m, i); k++)
             ;

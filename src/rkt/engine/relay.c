@@ -4,9 +4,11 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+/* Bytes for each client of an app that is ending. Its two pipes hold at most a quarter of this. */
+#define LAST_OUTPUT_MAX (8 << 20)
+
 void relay_add(struct relay *r, int client, bool attached)
 {
-    const struct timeval stall = {.tv_sec = RELAY_STALL_S};
     struct err e = {0};
     size_t alike = 0;
 
@@ -20,7 +22,6 @@ void relay_add(struct relay *r, int client, bool attached)
         close(client);
         return;
     }
-    setsockopt(client, SOL_SOCKET, SO_SNDTIMEO, &stall, sizeof stall);
     control_respond(client, 0, NULL);
     r->clients[r->n++] = (struct relay_client){client, attached};
 }
@@ -40,11 +41,30 @@ static void drop_client(struct relay *r, size_t i)
     r->clients[i] = r->clients[--r->n];
 }
 
+/* A Unix socket is writable while three quarters of it are free, which is several messages. */
+int relay_find_full(const struct relay *r)
+{
+    for (size_t i = 0; i < r->n && !r->is_ending; i++)
+        if (r->clients[i].attached && poll(&(struct pollfd){r->clients[i].fd, POLLOUT}, 1, 0) == 0)
+            return r->clients[i].fd;
+    return -1;
+}
+
+void relay_stop_waiting(struct relay *r)
+{
+    const int room = LAST_OUTPUT_MAX;
+
+    r->is_ending = true;
+    for (size_t i = 0; i < r->n; i++)
+        setsockopt(r->clients[i].fd, SOL_SOCKET, SO_SNDBUFFORCE, &room, sizeof room);
+}
+
 /* A client is dropped only when its input has been read to the end. */
 void relay_output(struct relay *r, enum control_channel channel, struct slice bytes)
 {
     for (size_t i = r->n; i-- > 0;)
-        if (r->clients[i].attached && control_write(r->clients[i].fd, channel, bytes, 0) == -EAGAIN)
+        if (r->clients[i].attached &&
+            control_write(r->clients[i].fd, channel, bytes, MSG_DONTWAIT) == -EAGAIN)
             shutdown(r->clients[i].fd, SHUT_RDWR);
 }
 

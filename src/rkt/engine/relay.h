@@ -1,8 +1,7 @@
 /*
  * relay: the clients of an app in a mutable pod, and the bytes between them and the app.
  *
- * The app waits for a slow client, as it would for a slow terminal. A client that takes nothing for
- * RELAY_STALL_S is disconnected.
+ * The app waits for a slow client, as it would for a slow terminal. The monitor never waits.
  */
 #ifndef RKT_ENGINE_RELAY_H
 #define RKT_ENGINE_RELAY_H
@@ -13,7 +12,6 @@
 #include "rkt/engine/control.h"
 
 #define RELAY_CLIENTS_MAX 64 /* of each kind; each costs a descriptor and a copy of the output */
-#define RELAY_STALL_S     2
 #define RELAY_FDS_MAX     (2 * RELAY_CLIENTS_MAX + 1)
 
 struct relay_client {
@@ -28,11 +26,16 @@ struct relay {
     int terminal; /* The master side, borrowed, or -1. */
     struct relay_client clients[2 * RELAY_CLIENTS_MAX];
     size_t n;
+    bool is_ending;                 /* The app no longer waits for clients. */
     struct control_message message; /* The app has yet to take its payload. */
 };
 
 /* Responds to the client's request, and takes its socket. */
 void relay_add(struct relay *r, int client, bool attached);
+/* Returns the socket of a client that has no room for more output, or -1 if all have. */
+int relay_find_full(const struct relay *r);
+/* Lets the app end without waiting. A client that then falls far behind is disconnected. */
+void relay_stop_waiting(struct relay *r);
 /* Sends the app's output to the attached clients. */
 void relay_output(struct relay *r, enum control_channel channel, struct slice bytes);
 /* Lists what to poll for, at most RELAY_FDS_MAX. relay_step then does what needs no waiting. */
