@@ -54,6 +54,8 @@ static int put_resolv(const struct pod *p, const struct dns *dns, struct err *e)
 
     buf_init(&text, DNS_FILE_MAX);
     int r = dns_resolv_text(&text, dns, NULL);
+    if (r == -EINVAL)
+        return err_say(e, ERR_CONFIG, DNS_LINE_BREAK);
     return r < 0 ? err_set(e, r, "make the pod's resolv.conf") : put(p, "resolv.conf", &text, e);
 }
 

@@ -8,6 +8,7 @@
 #include <linux/capability.h>
 
 #include "base/file.h"
+#include "base/log.h"
 #include "rkt/appc/accounts.h"
 #include "rkt/appc/docker.h"
 #include "rkt/cri/calls.h"
@@ -171,6 +172,10 @@ static int check_security(const struct container_spec *s)
         return err_say(s->e, ERR_CONFIG, "a privileged container needs a privileged sandbox");
     if (c->run_as_group && !c->run_as_user && !*c->run_as_username)
         return err_say(s->e, ERR_CONFIG, "run_as_group is given without a user");
+    /* Charts name labels for the nodes that need them, and containerd ignores them by default. */
+    if (c->selinux_options.len)
+        log_warn("cri", "seLinuxOptions have no effect, because rkt sets no SELinux labels",
+                 LOG_STR("pod", s->sandbox->id), LOG_STR("container", s->config->metadata->name));
     return 0;
 }
 

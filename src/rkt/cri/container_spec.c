@@ -230,6 +230,17 @@ static int set_env(const struct container_spec *s, struct compose *c)
     return 0;
 }
 
+/* kubelet limits the tasks of the whole pod. A limit in the request comes later, and so counts. */
+static void lift_task_limit(struct arena *a, struct app_flags *f)
+{
+    struct word_list conf = {a};
+
+    word_add(&conf, CGROUP_TASKS_KEY "=max");
+    for (words line = f->cgroup_conf; line && *line; line++)
+        word_add(&conf, "%s", *line);
+    f->cgroup_conf = conf.v;
+}
+
 int container_spec_make(struct container_spec *s)
 {
     const Cri__Resources *resources = s->config->on_linux ? s->config->on_linux->resources : NULL;
@@ -244,6 +255,7 @@ int container_spec_make(struct container_spec *s)
     set_command(s, &wish);
     if (resources)
         resources_to_flags(resources, is_in_vm, s->a, f);
+    lift_task_limit(s->a, f);
     int r = set_stop_signal(s, f) ?: set_streams(s, f) ?: set_pid(s, f) ?: security_to_flags(s, f);
     r = r ?: set_volumes(s, &c) ?: set_env(s, &c);
     if (r == 0 && arena_failed(s->a))

@@ -327,6 +327,8 @@ int sandbox_spec_finish(struct sandbox_spec *spec, const Cri__SandboxConfig *con
                  : -ENOMEM;
 
     r = r ?: write_resolver(config->dns_config, p, a);
+    if (r == -EINVAL)
+        return err_say(e, ERR_CONFIG, DNS_LINE_BREAK);
     if (r == 0 && users && users->mode == CRI__NAMESPACE_MODE__POD) {
         cleanup_free char *range =
             xasprintf("%u:%u\n", users->uids[0]->host_id, users->uids[0]->length);

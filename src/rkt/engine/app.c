@@ -192,7 +192,7 @@ static int enter_root(const struct inside *p, const struct plan_app *app, struct
     return r < 0 ? err_set(e, r, "change to the app's root") : 0;
 }
 
-/* The app may open its output again by name (/dev/stdout), as the user it runs as. */
+/* The app may open its pipes again by name (/dev/stdin), as the user it runs as. */
 static int connect_stdio(const struct inside *p, uint32_t index, const struct confine *c,
                          struct err *e)
 {
@@ -206,7 +206,8 @@ static int connect_stdio(const struct inside *p, uint32_t index, const struct co
         return tty;
     for (int i = 0; i < 3; i++) {
         int fd = terminal ? tty : app->stdio[i];
-        bool own = uid != 0 && (terminal || i > 0);
+        struct stat st;
+        bool own = uid != 0 && (terminal || (fstat(fd, &st) == 0 && S_ISFIFO(st.st_mode)));
         if ((own && fchown(fd, uid, (gid_t)-1) < 0) || dup2(fd, i) < 0)
             return err_set(e, -errno, "connect the app's input and output");
     }

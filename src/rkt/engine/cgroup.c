@@ -94,6 +94,9 @@ static int set_limits(struct groups *g, const struct plan_app *app, bool lenient
 
     for (size_t i = 0; i < n; i++) {
         const char *name = controller_name(limits[i].controller);
+        if (limits[i].controller == CG_PIDS &&
+            ac_pairs_get(&app->options.cgroup_conf, CGROUP_TASKS_KEY))
+            continue;
         int r = set_limit(g, &limits[i]);
         if (r == 0 || ((r == -EOPNOTSUPP || r == -EBUSY) && limits[i].controller == CG_PIDS))
             continue;
@@ -151,6 +154,29 @@ static int write_conf(const struct groups *g, const struct ac_pairs *conf, struc
     return 0;
 }
 
+#define MEMORY_STAT_MAX 16384 /* bytes; the file has about 70 short lines */
+
+/* The bytes of clean page cache, which the kernel drops when the limit falls. */
+static int64_t clean_cache(const struct group *g)
+{
+    static const struct {
+        const char *keys[2]; /* by version */
+        int sign;
+    } parts[] = {{{"\ntotal_active_file ", "\nactive_file "}, 1},
+                 {{"\ntotal_inactive_file ", "\ninactive_file "}, 1},
+                 {{"\ntotal_dirty ", "\nfile_dirty "}, -1},
+                 {{"\ntotal_writeback ", "\nfile_writeback "}, -1}};
+    cleanup_buf struct buf text = {.max = MEMORY_STAT_MAX};
+    const char *lines = file_read(g->dir, "memory.stat", &text) < 0 ? NULL : buf_cstr(&text);
+    int64_t sum = 0;
+
+    for (size_t i = 0; lines && i < ARRAY_LEN(parts); i++) {
+        const char *key = parts[i].keys[g->where.version - 1], *line = strstr(lines, key);
+        sum += line ? parts[i].sign * strtoll(line + strlen(key), NULL, 10) : 0;
+    }
+    return sum;
+}
+
 /* Version 2 would kill the app instead. */
 static bool uses_more(const struct groups *g, uint64_t bytes)
 {
@@ -159,7 +185,8 @@ static bool uses_more(const struct groups *g, uint64_t bytes)
 
     for (size_t i = 0; bytes && i < g->n; i++)
         if (file_read(g->v[i].dir, files[g->v[i].where.version - 1], &text) == 0)
-            return buf_cstr(&text) && strtoull(buf_cstr(&text), NULL, 10) > bytes;
+            return buf_cstr(&text) && strtoull(buf_cstr(&text), NULL, 10) >
+                                          bytes + (uint64_t)MAX(clean_cache(&g->v[i]), 0);
     return false;
 }
 

@@ -16,6 +16,9 @@
 #define CGROUP_TASKS_MAX                                                                           \
     16384 /* processes and threads of an app, at most: its fork bomb is not the host's end */
 
+/* An app whose cgroup_conf has this key does not get that limit. */
+#define CGROUP_TASKS_KEY "-pids.max"
+
 /* Where a pod's groups lie, in each hierarchy. */
 struct cgroup_place {
     const char *uuid;

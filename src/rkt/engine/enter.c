@@ -215,10 +215,22 @@ static int join_cgroups(struct visit *v, struct err *e)
                ?: cgroup_open(&place, v->app->name, &v->cgroups, e);
 }
 
-static int visit(struct visit *v, struct err *e)
+/* In the pod's user namespace, what the host's root owns can be neither opened nor given away. */
+static int give_pipes(const struct visit *v, pid_t pod, struct err *e)
+{
+    cleanup_free char *path = xasprintf("/proc/%d", (int)pod);
+    struct stat root;
+
+    for (int i = 0; i < 3 && v->own_users && v->stdio[0] >= 0; i++)
+        if (stat(path, &root) < 0 || fchown(v->stdio[i], root.st_uid, root.st_gid) < 0)
+            return err_set(e, -errno, "give the command its input and output");
+    return 0;
+}
+
+static int visit(struct visit *v, pid_t pod, struct err *e)
 {
     struct host h = {.events = -1, .report = v->report};
-    int r = open_host(&h, v, e);
+    int r = open_host(&h, v, e) ?: give_pipes(v, pod, e);
 
     if (r < 0)
         return r;
@@ -297,7 +309,7 @@ int engine_enter(const struct settings *s, char **argv, struct err *e)
     if (r >= 0)
         r = join_cgroups(&v, e);
     if (r >= 0)
-        r = visit(&v, e);
+        r = visit(&v, (pid_t)s->pid, e);
     if (r < 0 && s->reports)
         visit_fail(v.report, e);
     arena_deinit(&a);

@@ -1,5 +1,6 @@
 #include "rkt/engine/hostside.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 
 #include "rkt/engine/cgroup_internal.h"
@@ -10,7 +11,8 @@
 /* Of version 1 each controller has a folder of its own, of version 2 all have one. Java ignores its
  * limits unless it also finds cpuacct and cpuset. */
 static const char *const targets[] = {
-    ROOT, ROOT "/memory", ROOT "/cpu", ROOT "/cpu,cpuacct", ROOT "/cpuacct", ROOT "/cpuset"};
+    ROOT,           ROOT "/memory", ROOT "/cpu", ROOT "/cpu,cpuacct", ROOT "/cpuacct",
+    ROOT "/cpuset", ROOT "/pids"};
 
 /* Where a group of that hierarchy is to be seen; NULL: nowhere. */
 static const char *target_of(struct slice hierarchy)
@@ -38,24 +40,47 @@ static bool has_own_cgroups(const struct plan_app *app)
     return false;
 }
 
-static int add_all(struct plan_app *app, struct err *e)
+static int add_writable(struct plan_app *app, const char *source, const char *target,
+                        bool recursive, struct err *e)
 {
-    const int fd = mnt_copy(AT_FDCWD, ROOT, true);
+    const int fd = mnt_copy(AT_FDCWD, source, recursive);
 
     if (fd < 0)
-        return err_set(e, fd, "open " ROOT);
-    app->mounts[app->nmounts++] = (struct plan_mount){.target = ROOT, .fd = fd};
+        return err_set(e, fd, "open %s", source);
+    char *place = xstrdup(target);
+    app->mounts[app->nmounts++] = (struct plan_mount){.target = place, .fd = fd, .place = place};
     return 0;
 }
 
-int host_cgroups(struct plan_app *app, struct err *e)
+/* As with runc, each hierarchy shows the app's group. One in which it has none is shown whole. */
+static int add_each_hierarchy(struct plan_app *app, struct err *e)
+{
+    const size_t end = app->nmounts + PLAN_CGROUPS;
+    DIR *all = opendir(ROOT);
+
+    if (!all)
+        return err_set(e, -errno, "list " ROOT);
+    int r = add_writable(app, ROOT, ROOT, false, e);
+    for (struct dirent *entry; r == 0 && app->nmounts < end && (entry = readdir(all));) {
+        cleanup_free char *top = xasprintf(ROOT "/%s", entry->d_name);
+        cleanup_free char *own =
+            xasprintf("%s%s", top, app->cgroups.made[0] + app->cgroups.made_below[0]);
+        if (entry->d_type == DT_DIR && entry->d_name[0] != '.')
+            r = add_writable(app, access(own, F_OK) == 0 ? own : top, top, false, e);
+    }
+    closedir(all);
+    return r;
+}
+
+int host_cgroups(struct plan_app *app, bool of_kubernetes, struct err *e)
 {
     size_t end = app->nmounts + ARRAY_LEN(targets);
 
     if (has_own_cgroups(app))
         return 0;
     if (app->options.privileged)
-        return add_all(app, e);
+        return of_kubernetes && app->cgroups.n ? add_each_hierarchy(app, e)
+                                               : add_writable(app, ROOT, ROOT, true, e);
     for (size_t i = 0; i < app->cgroups.nmade && app->nmounts < end; i++) {
         const char *target = target_of(slice_of(app->cgroups.made[i], app->cgroups.made_below[i]));
         if (!target)

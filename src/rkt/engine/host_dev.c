@@ -20,7 +20,8 @@ static const char *const world_dirs[] = {"proc",
                                          "fs/cgroup/cpu",
                                          "fs/cgroup/cpu,cpuacct",
                                          "fs/cgroup/cpuacct",
-                                         "fs/cgroup/cpuset"};
+                                         "fs/cgroup/cpuset",
+                                         "fs/cgroup/pids"};
 
 static const struct {
     const char *name;
@@ -78,8 +79,8 @@ int host_dev(uid_t uid, gid_t gid, struct err *e)
     snprintf(u, sizeof(u), "%u", uid);
     snprintf(g, sizeof(g), "%u", gid);
     const struct mnt_opt opts[] = {
-        {"mode", "0755"}, {"size", "64k"}, {"uid", u}, {"gid", g}, {NULL}};
-    cleanup_close int fd = mnt_new("tmpfs", opts, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NOEXEC, e);
+        {"mode", "0755"}, {"size", "64m"}, {"uid", u}, {"gid", g}, {NULL}};
+    cleanup_close int fd = mnt_new("tmpfs", opts, MOUNT_ATTR_NOSUID, e);
     if (fd < 0)
         return fd;
     mode_t mask = umask(0);

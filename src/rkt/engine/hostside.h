@@ -44,9 +44,9 @@ int host_order(struct plan_app *app, struct err *e);
  * user has not put a file of his own. After host_order. */
 int host_files(struct plan_app *app, bool read_only, struct err *e);
 /* Adds the app's control groups for memory and processors, read-only, where programs look for their
- * limits; unless a volume of the user's lies there. A privileged app gets all of the host's. After
- * cgroup_make. */
-int host_cgroups(struct plan_app *app, struct err *e);
+ * limits; unless a volume of the user's lies there. A privileged app gets all of the host's, but
+ * under Kubernetes with version 1 its own, writable. After cgroup_make. */
+int host_cgroups(struct plan_app *app, bool of_kubernetes, struct err *e);
 /* Adds a /tmp in memory. */
 int host_tmp(struct plan_app *app, struct err *e);
 

@@ -28,6 +28,7 @@ struct inside {
     pid_t supervisor;        /* as its apps see it */
     bool loopback;           /* the network namespace is new and empty: bring lo up */
     bool own_net, own_users;
+    bool of_kubernetes; /* It is a sandbox of `rkt cri`. */
     bool fly; /* the host's namespaces, but for a root of its own; nothing is restricted */
 };
 
@@ -67,7 +68,7 @@ int template_mount(const struct inside *p, struct err *e);
  * of the caller, which has a mount namespace of its own. */
 int template_renew_proc(const struct inside *p, struct err *e);
 /* Namespaced kernel settings only: an image must not change the host's. -EPERM with its name. */
-enum own { OWN_NET = 1, OWN_IPC = 2 }; /* namespaces of the pod's own */
+enum own { OWN_NET = 1, OWN_IPC = 2, OWN_UTS = 4 }; /* namespaces of the pod's own */
 #define SYSCTL_DIR "/proc/sys"
 /* dir is that directory, open, or AT_FDCWD if it can be reached by its path. */
 int sysctl_set(int dir, const struct ac_pairs *sysctls, unsigned own, struct err *e);

@@ -10,7 +10,9 @@
 #include "rkt/appc/isolators.h"
 
 #define PLAN_MOUNTS_MAX 1024 /* of one app: each costs a descriptor while the pod starts */
-#define PLAN_FILES      11 /* room for mounts that are no volumes: resolv.conf, hosts, tmp and more */
+#define PLAN_CGROUPS    20   /* mounts of control groups; Linux has 15 controllers */
+/* Room for mounts that are no volumes: these, resolv.conf, hosts, tmp and more. */
+#define PLAN_FILES (PLAN_CGROUPS + 5)
 
 #define CGROUP_V1_MAX 8
 struct cgroup_set {           /* an app's control groups, open to be entered: see cgroup.h */

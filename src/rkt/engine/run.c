@@ -57,6 +57,7 @@ static int read_sandbox(struct run *run, struct err *e)
     if (run->inside.fly || run->settings->interactive)
         return err_say(e, ERR_USAGE, "a mutable pod can be neither fly nor interactive");
     run->cgroups.all_controllers = true;
+    run->inside.of_kubernetes = access(MUTABLE_CRI_FILE, F_OK) == 0;
     int r = isolators_decode(&run->arena, m->isolators, m->nisolators, false, &limits, e);
     run->inside.sysctls = limits.sysctls;
     return r < 0 ? r : cgroup_leave_parent(&run->cgroups, e);
@@ -142,10 +143,12 @@ static int open_channels(struct run *run, struct err *e)
 
 static uint64_t namespaces(const struct run *run)
 {
-    uint64_t flags = CLONE_NEWPID | CLONE_NEWNS | CLONE_NEWUTS;
+    uint64_t flags = CLONE_NEWPID | CLONE_NEWNS;
 
     if (run->inside.fly)
         return CLONE_NEWNS;
+    if (inside_owns(&run->inside) & OWN_UTS)
+        flags |= CLONE_NEWUTS;
     if (run->settings->ipc != IPC_PARENT)
         flags |= CLONE_NEWIPC;
     if (run->inside.loopback)

@@ -6,11 +6,11 @@
 #include "rkt/engine/hostside.h"
 #include "rkt/engine/mnt.h"
 
-/* The pod's root may open its output again by name, as /dev/stdout. */
+/* The pod's root may open its pipes again by name, as /dev/stdout. */
 static int own_ends(const struct run *run, const int stdio[3])
 {
-    for (int i = 1; i < 3 && run->users.count; i++)
-        if (fchown(stdio[i], run->users.first, run->users.first) < 0)
+    for (int i = 0; i < 3 && run->users.count; i++)
+        if (stdio[i] >= 0 && fchown(stdio[i], run->users.first, run->users.first) < 0)
             return -errno;
     return 0;
 }
@@ -128,7 +128,9 @@ static int open_app(struct run *run, struct plan_app *app, struct watched_app *w
     if (r == 0)
         r = cgroup_make(&run->cgroups, app, s->best_effort_limits,
                         run->inside.fly || app->options.privileged, &app->cgroups, e);
-    return r < 0 || run->inside.fly || s->no_path_limits ? r : host_cgroups(app, e);
+    return r < 0 || run->inside.fly || s->no_path_limits
+               ? r
+               : host_cgroups(app, run->inside.of_kubernetes, e);
 }
 
 /* What all apps share. */

@@ -39,7 +39,11 @@ int inside_become_root(const struct inside *p, struct err *e)
 
 unsigned inside_owns(const struct inside *p)
 {
-    return (p->own_net ? OWN_NET : 0) | (p->settings->ipc == IPC_PARENT ? 0 : OWN_IPC);
+    /* Kubernetes' hostNetwork includes the host's name. */
+    const bool host_uts = p->of_kubernetes && !p->own_net && !p->own_users;
+
+    return (p->own_net ? OWN_NET : 0) | (host_uts ? 0 : OWN_UTS) |
+           (p->settings->ipc == IPC_PARENT ? 0 : OWN_IPC);
 }
 
 /* Waits until the parent says that all is ready. From then on its death is ours; should it have
@@ -115,7 +119,7 @@ int supervisor_set_up(const struct inside *p, struct err *e)
         r = err_set(e, -errno, "begin a session");
     if (p->fly)
         return r == 0 ? leave_host(p, e) : r;
-    if (r == 0 && sethostname(p->hostname, strlen(p->hostname)) < 0)
+    if (r == 0 && inside_owns(p) & OWN_UTS && sethostname(p->hostname, strlen(p->hostname)) < 0)
         r = err_set(e, -errno, "set the host name \"%s\"", p->hostname);
     if (r == 0 && p->loopback && (r = loopback_up()) < 0)
         r = err_set(e, r, "bring up the loopback interface");

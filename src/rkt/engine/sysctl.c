@@ -5,34 +5,46 @@
 
 #include "base/file.h"
 
-#define SYSCTL_PATH_MAX 512
-
 static const struct {
-    const char *prefix; /* ends with '.', or is a whole name */
+    const char *prefix; /* ends with '/', or is a whole name */
     enum own needs;
 } allowed[] = {
-    {"net.", OWN_NET},
-    {"fs.mqueue.", OWN_IPC},
-    {"kernel.sem", OWN_IPC},
-    {"kernel.shmall", OWN_IPC},
-    {"kernel.shmmax", OWN_IPC},
-    {"kernel.shmmni", OWN_IPC},
-    {"kernel.shm_rmid_forced", OWN_IPC},
-    {"kernel.msgmax", OWN_IPC},
-    {"kernel.msgmnb", OWN_IPC},
-    {"kernel.msgmni", OWN_IPC},
+    {"net/", OWN_NET},
+    {"fs/mqueue/", OWN_IPC},
+    {"kernel/sem", OWN_IPC},
+    {"kernel/shmall", OWN_IPC},
+    {"kernel/shmmax", OWN_IPC},
+    {"kernel/shmmni", OWN_IPC},
+    {"kernel/shm_rmid_forced", OWN_IPC},
+    {"kernel/msgmax", OWN_IPC},
+    {"kernel/msgmnb", OWN_IPC},
+    {"kernel/msgmni", OWN_IPC},
 };
+
+/* As in sysctl.d(5), a name whose first separator is a dot has its dots and slashes swapped. So
+ * net.ipv4.conf.eth0/7.rp_filter is about the interface eth0.7. The caller frees the path. */
+static char *path_of(const char *name)
+{
+    char *path = xstrdup(name);
+
+    if (name[strcspn(name, "./")] == '.')
+        for (char *c = path; (c = strpbrk(c, "./")); c++)
+            *c = *c == '.' ? '/' : '.';
+    return path;
+}
 
 bool sysctl_allowed(const char *name, unsigned own)
 {
-    if (strstr(name, "..") || strchr(name, '/'))
+    cleanup_free char *path = path_of(name);
+
+    if (strstr(path, "/.") || strstr(path, "//"))
         return false;
     for (size_t i = 0; i < ARRAY_LEN(allowed); i++) {
         size_t n = strlen(allowed[i].prefix);
         if (!(allowed[i].needs & own))
             continue;
-        if (strncmp(name, allowed[i].prefix, n) == 0 &&
-            (allowed[i].prefix[n - 1] == '.' || name[n] == 0))
+        if (strncmp(path, allowed[i].prefix, n) == 0 &&
+            (allowed[i].prefix[n - 1] == '/' || path[n] == 0))
             return true;
     }
     return false;
@@ -40,14 +52,7 @@ bool sysctl_allowed(const char *name, unsigned own)
 
 static int set_one(int dir, const struct ac_pair *s, struct err *e)
 {
-    char path[SYSCTL_PATH_MAX];
-    int n = snprintf(path, sizeof(path), SYSCTL_DIR "/%s", s->name);
-
-    if (n >= (int)sizeof(path))
-        return err_set(e, -ENAMETOOLONG, "sysctl \"%s\"", s->name);
-    char *relative = path + strlen(SYSCTL_DIR "/");
-    for (char *c = relative; *c; c++)
-        *c = *c == '.' ? '/' : *c;
+    cleanup_free char *relative = path_of(s->name), *path = xasprintf(SYSCTL_DIR "/%s", relative);
     cleanup_close int fd = openat(dir, dir == AT_FDCWD ? path : relative, O_WRONLY | O_CLOEXEC);
     int r = fd < 0 ? -errno : file_write_fd(fd, slice_str(s->value));
     return r < 0 ? err_set(e, r, "set sysctl \"%s\" to \"%s\"", s->name, s->value) : 0;

@@ -141,10 +141,10 @@ static int open_shm(const struct inside *p, struct err *e)
     return fd < 0 ? err_set(e, fd, "open the host's /dev/shm") : fd;
 }
 
-/* Only the pod's own queues are shown. A kernel may have none at all. */
+/* A pod with its own users may not mount the host's queues. A kernel may have none at all. */
 static int mount_queues(const struct inside *p, struct err *e)
 {
-    if (p->settings->ipc == IPC_PARENT)
+    if (p->settings->ipc == IPC_PARENT && p->own_users)
         return 0;
     int fd = mnt_new("mqueue", NULL, MNT_PLAIN, e);
     return fd == -ENODEV ? 0 : attach(fd, p->world, "dev/mqueue", e);

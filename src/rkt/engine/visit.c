@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/fsuid.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -43,6 +44,10 @@ static int join(const struct visit *v, struct err *e)
 
     if (setsid() < 0 || setns(v->target, flags | (v->own_users ? CLONE_NEWUSER : 0)) < 0)
         return err_set(e, -errno, "join the app \"%s\"", v->app->name);
+    if (v->own_users) { /* A new terminal has to belong to the pod's root. */
+        setfsgid(0);
+        setfsuid(0);
+    }
     return connect_stdio(v, e);
 }
 

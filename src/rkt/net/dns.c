@@ -162,6 +162,12 @@ int dns_mode_parse(const char *text, enum dns_mode *ret_resolv, enum dns_mode *r
     return r < 0 || *ret_hosts == DNS_NONE ? -EINVAL : 0;
 }
 
+/* One value may hold several words, as the option "timeout:1 attempts:2" does. */
+static bool stays_in_line(const char *text)
+{
+    return !strpbrk(text, "\r\n");
+}
+
 /* "KEY WORD WORD\n", or nothing for an empty list. */
 static int put_line(struct buf *out, const char *key, const char *const *words)
 {
@@ -169,7 +175,7 @@ static int put_line(struct buf *out, const char *key, const char *const *words)
         return 0;
     int r = buf_append_str(out, key);
     for (; r == 0 && *words; words++)
-        r = is_word(*words) ? buf_printf(out, " %s", *words) : -EINVAL;
+        r = stays_in_line(*words) ? buf_printf(out, " %s", *words) : -EINVAL;
     return r < 0 ? r : buf_append_byte(out, '\n');
 }
 

@@ -55,6 +55,8 @@ int dns_want_parse(struct arena *a, const struct dns_flags *f, struct dns_want *
 void dns_mode_text(const struct dns_want *w, char out[static DNS_MODE_TEXT]);
 int dns_mode_parse(const char *text, enum dns_mode *ret_resolv, enum dns_mode *ret_hosts);
 
+#define DNS_LINE_BREAK "a DNS server, domain or option has a line break"
+
 /* These append to out: 0; -ENOBUFS; -EINVAL when a value would end its line. */
 /* network: whose answer it is; NULL: the flags'. */
 int dns_resolv_text(struct buf *out, const struct dns *d, const char *network);

@@ -116,6 +116,8 @@ static int take_dns(struct up *u, const struct net_conf *c, const struct dns *d,
         return 0;
     buf_init(&text, DNS_FILE_MAX);
     int r = dns_resolv_text(&text, d, c->name);
+    if (r == -EINVAL)
+        return err_say(e, r, DNS_LINE_BREAK);
     if (r == 0)
         r = net_file_write(u->w->podfd, "resolv.conf", buf_slice(&text));
     u->has_resolv = true;

@@ -165,11 +165,9 @@ int env_complete(struct env *v, const char *app, const char *const *inherit)
         {"PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
         {"SHELL", "/bin/sh"},
     };
-    int r = offer_all(v, inherit);
+    int r = env_offer(v, "container", "rkt") ?: offer_all(v, inherit);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(defaults); i++)
         r = env_offer(v, defaults[i].name, defaults[i].value);
-    if (r == 0)
-        r = env_set(v, "AC_APP_NAME", app);
-    return r == 0 ? env_set(v, "container", "rkt") : r;
+    return r ?: env_set(v, "AC_APP_NAME", app);
 }

@@ -33,7 +33,7 @@ int env_parse_flags(struct arena *a, const char *const *items, struct ac_pairs *
 int env_parse_file(struct arena *a, struct slice text, const char *path, struct ac_pairs *ret,
                    struct err *e);
 
-/* Adds to *vars what every app has: PATH and SHELL unless set, and AC_APP_NAME, container. What its
+/* Adds to *vars what every app has: PATH, SHELL and container unless set, and AC_APP_NAME. What its
  * user adds follows in user.h. inherit: NULL, or an environment (NAME=VALUE) that fills gaps. */
 int env_complete(struct env *v, const char *app, const char *const *inherit);
 
