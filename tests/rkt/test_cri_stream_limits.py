@@ -116,7 +116,7 @@ def test_streams_that_are_never_opened_time_out(node, client):
 
 @BOTH
 def test_a_session_ends_after_four_hours_without_traffic(node, transport):
-    with node.exec(transport, "echo started; sleep 43210; true") as client:
+    with node.exec(transport, "echo started; cat; : 43210") as client:
         client.read("stdout", b"started\n")
         for _ in range(2):
             node.cri.skip(3 * HOUR)

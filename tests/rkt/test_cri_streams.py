@@ -169,13 +169,37 @@ def test_a_terminal_is_resized_and_interrupted(node, transport):
 @pytest.mark.slow
 @BOTH
 def test_a_stuck_session_holds_up_nobody_and_ends_with_its_client(node, transport):
-    for script, floods_input in ("yes 4321", False), ("sleep 4321; true", True):
+    for script, floods_input in ("yes 4321 | head -c 20000000", False), ("until [ -e /tmp/4321 ]; do usleep 10000; done; cat", True):
         with node.exec(transport, script) as client:
             until(lambda: node.runs("4321"))
             while floods_input and select.select([], [client.sock], [], 0.2)[1]:
                 client.send("stdin", bytes(1024))
             assert node.sync("echo free").out == b"free\n"
+        node.sync("touch /tmp/4321" if floods_input else "true")
         until(lambda: not node.runs("4321"))
+
+
+@BOTH
+@pytest.mark.parametrize("tty", [False, True])
+def test_a_command_outlives_its_client_but_its_shell_does_not_stay(node, transport, tty):
+    with node.exec(transport, "exec sh -s 4321", ["stdin", "stdout"], tty) as client:
+        client.send("stdin", b"echo be''gun; until [ -e /tmp/go ]; do usleep 10000; done; seq 50000 && touch /tmp/done\n")
+        client.read("stdout", b"begun")
+        if tty:
+            client.send("stdin", b"touch /tmp/half-typed")
+            client.read("stdout", b"half-typed")
+    node.sync("touch /tmp/go")
+    until(lambda: not node.runs("4321"), pause=0.05)
+    assert node.sync("ls /tmp").out.split() == [b"done", b"go"]
+
+
+@pytest.mark.slow
+def test_the_oldest_of_too_many_commands_without_a_client_is_killed(node):
+    for i in range(257):
+        with node.exec(WebSocket, f"echo up; exec sleep {43000 + i}") as client:
+            client.read("stdout", b"up")
+    until(lambda: not node.runs("43000"))
+    assert node.runs("43001") and "the oldest is killed" in node.cri.log
 
 
 def test_an_spdy_client_is_the_first_to_close(node):
@@ -190,7 +214,7 @@ def test_bad_frames_end_the_session(node):
     for transport, protocol, frame, goodbye in [(Spdy, V4, b"\x80\x02\0\6\0\0\0\0", 1), (WebSocket, V4, b"\x82\x01x", 1002),
                                                 (WebSocket, V4, b"\x82\xff" + struct.pack(">QI", 1 << 40, 0), 1009),
                                                 (WebSocket, "base64.channel.k8s.io", b"\x81\x82\0\0\0\0" b"0!", 1002)]:
-        with node.exec(transport, "sleep 4321; true", protocol=protocol) as client:
+        with node.exec(transport, "cat; : 4321", protocol=protocol) as client:
             client.sock.sendall(frame)
             assert (client.finish(), client.goodbye) == ({}, goodbye)
     until(lambda: not node.runs("4321"))

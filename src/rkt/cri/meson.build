@@ -15,7 +15,7 @@ fuzz_targets += [['rkt', 'rkt_cri_image_name', files('image/fuzz_image_name.c', 
 
 cri_deps += [dep_gateway, dep_spdy]
 cri_stream_sources = files('stream/exec_attach.c', 'stream/exec_command.c', 'stream/exec_sync.c', 'stream/stream_exec.c',
-  'stream/stream_fd.c', 'stream/stream_forward.c',
+  'stream/exec_detached.c', 'stream/stream_fd.c', 'stream/stream_forward.c',
   'stream/stream_session.c', 'stream/streams.c')
 dep_rkt_cri = declare_dependency(dependencies: cri_deps, link_with: static_library('rkt_cri',
   'cadvisor.c', 'calls.c', 'cgroup_driver.c', 'container_security.c', 'container_spec.c', 'containers.c', 'counters.c', 'in_vm.c',

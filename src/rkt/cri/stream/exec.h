@@ -52,6 +52,14 @@ int exec_attach(struct cri *cri, const struct exec_spec *spec, struct exec **ret
 /* Kills a command of exec_command and its process group. Its end is read as usual. */
 void exec_kill(struct exec *x);
 
+/* Sends the later events of such a command elsewhere. */
+void exec_redirect(struct exec *x, void (*on_event)(void *ctx), void *ctx);
+
+/* Takes a command whose client has gone, ends its input, and drops its output until it exits. */
+void exec_detach(struct cri *cri, struct exec *x, bool tty);
+/* Kills all such commands. */
+void exec_close_detached(void);
+
 /* The method ExecSync, whose state is a pointer. */
 void exec_sync(struct grpc_call *call, const ProtobufCMessage *msg, struct slice raw);
 void exec_sync_cancel(struct grpc_call *call);

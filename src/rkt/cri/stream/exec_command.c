@@ -97,6 +97,21 @@ void exec_kill(struct exec *x)
     uv_timer_start(&c->kill_timer, on_kill_timer, KILL_MS, 0);
 }
 
+void exec_redirect(struct exec *x, void (*on_event)(void *ctx), void *ctx)
+{
+    struct command *c = container_of(x, struct command, base);
+
+    c->on_event = on_event;
+    c->ctx = ctx;
+    for (int i = 0; i < 3; i++) {
+        c->wanted[i] = true;
+        if (c->stdio[i]) {
+            c->stdio[i]->on_event = on_event;
+            c->stdio[i]->ctx = ctx;
+        }
+    }
+}
+
 /* Only the engine writes to our pipes, so all output is in them when it has exited. */
 static int command_read(struct exec *x, struct control_message *ret)
 {
@@ -127,7 +142,8 @@ static ssize_t command_write(struct exec *x, struct slice bytes)
 
     if (n >= 0)
         return n ?: -EAGAIN;
-    stream_fd_close(in);
+    if (!c->tty) /* A terminal's input has no end. */
+        stream_fd_close(in);
     return (ssize_t)bytes.n;
 }
 

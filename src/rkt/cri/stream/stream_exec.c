@@ -207,7 +207,9 @@ static void remote_deinit(struct session *s)
 {
     const struct remote *r = s->state;
 
-    if (r->exec)
+    if (r->exec && s->request->cmd)
+        exec_detach(s->cri, r->exec, s->request->tty);
+    else if (r->exec)
         r->exec->ops->close(r->exec);
 }
 

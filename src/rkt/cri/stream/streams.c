@@ -385,5 +385,6 @@ void streams_close(struct streams *streams)
     expire_tokens(streams, UINT64_MAX);
     list_for_each (it, &streams->sessions)
         session_close(container_of(it, struct session, link));
+    exec_close_detached();
     io_server_stop(streams->server, 0, on_stopped, streams);
 }
