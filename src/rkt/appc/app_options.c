@@ -1,6 +1,7 @@
 #include "rkt/appc/app_options.h"
 
 #include "rkt/appc/docker.h"
+#include "rkt/appc/isolators.h"
 #include "rkt/appc/stopping.h"
 #include "rkt/appc/types.h"
 
@@ -150,6 +151,20 @@ static int read_cgroup_conf(const struct reading *rd, struct ac_pairs *ret)
     return r;
 }
 
+static int read_ambient_caps(const struct reading *rd, uint64_t *ret)
+{
+    char **lines;
+    const int r = read_lines(rd, AC_AMBIENT_CAPS, &lines);
+
+    for (char **line = lines; r == 0 && line && *line; line++) {
+        const int cap = cap_number(slice_str(*line));
+        if (cap < 0)
+            return wrong(rd, AC_AMBIENT_CAPS, "capabilities", *line);
+        *ret |= 1ULL << cap;
+    }
+    return r;
+}
+
 /* A handler is forked with all privileges, and the apps that run already could see it then. */
 static int check_handlers(const struct pod_app *app, const struct app_options *o, struct err *e)
 {
@@ -190,5 +205,7 @@ int app_options_read(struct arena *a, const struct pod_app *app, struct app_opti
     r = r ?: read_paths(&rd, AC_MASKED_PATHS, &ret->masked);
     r = r ?: read_paths(&rd, AC_READ_ONLY_PATHS, &ret->read_only);
     r = r ?: read_cgroup_conf(&rd, &ret->cgroup_conf);
+    r = r ?: read_ambient_caps(&rd, &ret->ambient_caps);
+    r = r ?: read_lines(&rd, AC_MOUNT_OPTIONS, &ret->mount_options);
     return r ?: check_handlers(app, ret, e);
 }

@@ -18,6 +18,8 @@
 #define AC_MASKED_PATHS    "stead/masked-paths"    /* one on each line */
 #define AC_READ_ONLY_PATHS "stead/read-only-paths" /* one on each line */
 #define AC_CGROUP_CONF     "stead/cgroup-conf"     /* FILE=VALUE on each line */
+#define AC_AMBIENT_CAPS    "stead/ambient-caps"    /* one name on each line */
+#define AC_MOUNT_OPTIONS   "stead/mount-options"   /* VOLUME=nosuid, nodev or noexec on each line */
 
 /* Whose PID namespace an app is in. */
 enum app_pid { APP_PID_POD, APP_PID_OWN, APP_PID_HOST, APP_PID_OF_APP };
@@ -26,6 +28,8 @@ struct app_options {
     enum app_pid pid;
     const char *pid_app; /* with APP_PID_OF_APP */
     bool privileged;
+    uint64_t ambient_caps;
+    char **mount_options; /* the lines, and NULL at the end; or NULL */
     bool tty;             /* One terminal is its input and both of its outputs. */
     bool takes_input;     /* from attached clients */
     bool stdin_once;      /* The input ends with that of the first client. */

@@ -9,6 +9,9 @@ static const char *const drivers[] = {"cgroupfs", "systemd", "auto", NULL}; /* e
 static const struct opt cri_opts[] = {
     OPT_STR("listen", struct cri_conf, listen, .arg = "SOCKET", .def = "/run/rkt/cri.sock",
             .help = "the Unix socket to serve on"),
+    OPT_LIST("cdi-spec-dir", struct cri_conf, cdi_spec_dirs, .arg = "DIR",
+             .def = "/etc/cdi,/var/run/cdi",
+             .help = "where CDI devices are defined; the last counts most"),
     OPT_STR("cni-conf-dir", struct cri_conf, cni_conf_dir, .arg = "DIR", .def = "/etc/cni/net.d",
             .help = "the first file there, by name, is the pods' network"),
     OPT_LIST("cni-bin-dir", struct cri_conf, cni_bin_dirs, .arg = "DIR", .def = "/opt/cni/bin",

@@ -42,13 +42,11 @@ static uint64_t all_caps(void)
 }
 
 /* ALL counts before single names. A name that no capability has can be dropped, but not added. */
-static int choose_caps(const Cri__Capabilities *c, uint64_t *ret, struct err *e)
+static int choose_caps(const Cri__Capabilities *c, uint64_t start, uint64_t *ret, struct err *e)
 {
-    *ret = CAPS_DEFAULT;
+    *ret = start;
     if (!c)
         return 0;
-    if (c->n_add_ambient)
-        return err_say(e, ERR_CONFIG, "ambient capabilities are not supported");
     for (size_t i = 0; i < c->n_add; i++)
         *ret = strcasecmp(c->add[i], "ALL") == 0 ? all_caps() : *ret;
     for (size_t i = 0; i < c->n_drop; i++)
@@ -64,6 +62,33 @@ static int choose_caps(const Cri__Capabilities *c, uint64_t *ret, struct err *e)
         *ret &= cap < 0 ? UINT64_MAX : ~(1ULL << cap);
     }
     return 0;
+}
+
+static words names_of(uint64_t caps, struct arena *a)
+{
+    struct word_list names = {a};
+
+    for (int i = 0; cap_name(i); i++)
+        if (caps >> i & 1)
+            word_add(&names, "%s", cap_name(i));
+    return names.v;
+}
+
+/* An ambient capability is added to the other sets too. */
+static int add_ambient(const struct container_spec *s, uint64_t *caps, struct app_flags *f)
+{
+    const Cri__Capabilities *given = container_security(s->config)->capabilities;
+    uint64_t ambient;
+
+    if (!given || !given->n_add_ambient)
+        return 0;
+    Cri__Capabilities c = *given;
+    c.add = c.add_ambient;
+    c.n_add = c.n_add_ambient;
+    const int r = choose_caps(&c, 0, &ambient, s->e);
+    *caps |= ambient;
+    f->ambient_caps = names_of(ambient, s->a);
+    return r ?: container_needs_level_2(s, "ambient capabilities");
 }
 
 /* The default filter, with the system calls that an added capability is there for. */
@@ -185,16 +210,12 @@ int security_to_flags(struct container_spec *s, struct app_flags *f)
     const Cri__ContainerSecurity *c = container_security(s->config);
     const Cri__UserNamespace *users =
         sandbox_namespaces(s->sandbox->request->config)->userns_options;
-    struct word_list names = {s->a};
     uint64_t caps = 0;
-    const int r = check_security(s) ?: choose_caps(c->capabilities, &caps, s->e);
+    const int r = check_security(s) ?: choose_caps(c->capabilities, CAPS_DEFAULT, &caps, s->e) ?: add_ambient(s, &caps, f);
 
     if (r < 0)
         return r;
-    for (int i = 0; cap_name(i); i++)
-        if (caps >> i & 1)
-            word_add(&names, "%s", cap_name(i));
-    f->caps_retain = names.v ?: none;
+    f->caps_retain = names_of(caps, s->a) ?: none;
     f->privileged = c->privileged;
     f->read_only_rootfs = c->readonly_rootfs;
     /* kubelet sends no paths only in a user namespace. Elsewhere that would let root out of the
@@ -227,7 +248,7 @@ static int set_groups(struct container_spec *s, const struct account *user, stru
     const size_t n = c->supplemental_groups_policy == CRI__GROUPS_POLICY__STRICT || !user->name.n
                          ? 0
                          : account_groups(groups, user->name, of_image, USER_GROUPS_MAX);
-    const size_t most = 1 + n + c->n_supplemental_groups;
+    const size_t most = 1 + n + c->n_supplemental_groups + s->cdi.gids.n;
 
     app->ngids = 0;
     app->gids = most > NGROUPS_MAX ? NULL : arena_alloc(s->a, most * sizeof *app->gids);
@@ -239,6 +260,8 @@ static int set_groups(struct container_spec *s, const struct account *user, stru
         r = add_group(s, app, c->supplemental_groups[i]);
     for (size_t i = 0; r == 0 && i < n; i++)
         r = add_group(s, app, of_image[i]);
+    for (size_t i = 0; r == 0 && i < s->cdi.gids.n; i++)
+        r = add_group(s, app, strtoll(s->cdi.gids.v[i], NULL, 10));
     return r;
 }
 

@@ -106,13 +106,13 @@ static const char *oom_score(const Cri__Resources *r, bool in_guest, struct aren
     return text_printf(a, "%" PRId64, score);
 }
 
-static int mount_volume(const struct container_spec *s, const Cri__Mount *m, struct ac_volume *ret)
+static int mount_volume(struct container_spec *s, const Cri__Mount *m, struct ac_volume *ret)
 {
     static const char *const propagations[] = {"private", "slave", "shared"};
     struct stat st;
 
-    if (m->image)
-        return err_say(s->e, ERR_CONFIG, "volumes from images are not supported");
+    if (m->image && *m->image->image)
+        return image_volume_make(s, m, ret);
     if ((unsigned)m->propagation >= ARRAY_LEN(propagations) || m->host_path[0] != '/')
         return err_say(s->e, ERR_CONFIG, "the mount on \"%.200s\" is not valid", m->container_path);
     if (m->recursive_read_only && (!m->readonly || m->propagation != CRI__PROPAGATION__PRIVATE))
@@ -130,36 +130,27 @@ static int mount_volume(const struct container_spec *s, const Cri__Mount *m, str
     return 0;
 }
 
-struct volumes {
-    struct ac_volume *volumes; /* Both have room for APP_MOUNTS_MAX. */
-    struct ac_mount *mounts;
-    size_t n;
-};
-
-/* Of two volumes at one place, such as /data and /data/, the later counts. */
-static int add_volume(const struct container_spec *s, struct volumes *all, struct ac_volume volume,
-                      const char *target)
+int container_add_volume(struct container_spec *s, struct ac_volume *volume, const char *target)
 {
     size_t i = 0;
 
     (void)mount_path_clean(s->a, target, &target); /* A wrong one is refused later. */
-    while (i < all->n && strcmp(all->mounts[i].path, target) != 0)
+    while (i < s->nvolumes && strcmp(s->mounts[i].path, target) != 0)
         i++;
     if (i == APP_MOUNTS_MAX)
         return err_say(s->e, ERR_LIMIT, "a container can have %d mounts and devices",
                        APP_MOUNTS_MAX);
-    volume.name = text_printf(s->a, "%.16s-%zu", s->id, i);
-    volume.read_only_given = true;
-    all->volumes[i] = volume;
-    all->mounts[i] = (struct ac_mount){volume.name, target};
-    all->n = MAX(all->n, i + 1);
+    volume->name = text_printf(s->a, "%.16s-%zu", s->id, s->nnames++);
+    volume->read_only_given = true;
+    s->volumes[i] = *volume;
+    s->mounts[i] = (struct ac_mount){volume->name, target};
+    s->nvolumes = MAX(s->nvolumes, i + 1);
     return 0;
 }
 
 /* A directory, such as /dev/dri, stands for the devices in it. Links to directories are followed
  * only at the top. Returns how many devices there are, or a negative code. */
-static int add_devices(const struct container_spec *s, struct volumes *all, const Cri__Device *d,
-                       const char *below)
+static int add_devices(struct container_spec *s, const Cri__Device *d, const char *below)
 {
     const char *source = text_printf(s->a, "%s%s", d->host_path, below);
     const char *target = text_printf(s->a, "%s%s", d->container_path, below);
@@ -172,8 +163,8 @@ static int add_devices(const struct container_spec *s, struct volumes *all, cons
     if ((*below ? lstat(source, &st) : stat(source, &st)) < 0)
         return err_set(s->e, -errno, "look at the device \"%.200s\"", source);
     if (S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode))
-        return add_volume(s, all, (struct ac_volume){.source = source, .read_only = read_only},
-                          target)
+        return container_add_volume(
+                   s, &(struct ac_volume){.source = source, .read_only = read_only}, target)
                    ?: 1;
     if (!S_ISDIR(st.st_mode))
         return 0;
@@ -182,38 +173,37 @@ static int add_devices(const struct container_spec *s, struct volumes *all, cons
         return err_set(s->e, -errno, "list the devices in \"%.200s\"", source);
     for (struct dirent *entry; count >= 0 && (entry = readdir(directory));) {
         cleanup_free char *next = xasprintf("%s/%s", below, entry->d_name);
-        const int r = entry->d_name[0] == '.' ? 0 : add_devices(s, all, d, next);
+        const int r = entry->d_name[0] == '.' ? 0 : add_devices(s, d, next);
         count = r < 0 ? r : count + r;
     }
     closedir(directory);
     return count;
 }
 
-static int set_volumes(const struct container_spec *s, struct compose *c)
+static int set_volumes(struct container_spec *s, struct compose *c)
 {
     const Cri__ContainerConfig *config = s->config;
-    struct volumes all = {arena_alloc(s->a, APP_MOUNTS_MAX * sizeof *all.volumes),
-                          arena_alloc(s->a, APP_MOUNTS_MAX * sizeof *all.mounts)};
     int r = 0;
 
-    if (config->n_cdi_devices)
-        return err_say(s->e, ERR_CONFIG, "CDI devices are not supported");
-    if (!all.volumes || !all.mounts)
+    s->volumes = arena_alloc(s->a, APP_MOUNTS_MAX * sizeof *s->volumes);
+    s->mounts = arena_alloc(s->a, APP_MOUNTS_MAX * sizeof *s->mounts);
+    if (!s->volumes || !s->mounts)
         return err_say(s->e, ERR_LIMIT, "the request is too large");
     for (size_t i = 0; r == 0 && i < config->n_mounts; i++) {
         struct ac_volume volume = {0};
         r = mount_volume(s, config->mounts[i], &volume)
-                ?: add_volume(s, &all, volume, config->mounts[i]->container_path);
+                ?: container_add_volume(s, &volume, config->mounts[i]->container_path);
     }
     for (size_t i = 0; r >= 0 && i < config->n_devices; i++) {
         const Cri__Device *d = config->devices[i];
-        r = d->host_path[0] == '/' ? add_devices(s, &all, d, "") : 0;
+        r = d->host_path[0] == '/' ? add_devices(s, d, "") : 0;
         r = r ?: err_say(s->e, ERR_CONFIG, "\"%.200s\" is not a device", d->host_path);
     }
-    c->volumes = all.volumes;
-    c->mounts = all.mounts;
-    c->nvolumes = c->nmounts = all.n;
-    return MIN(r, 0);
+    r = MIN(r, 0) ?: cdi_add_devices(s);
+    c->volumes = s->volumes;
+    c->mounts = s->mounts;
+    c->nvolumes = c->nmounts = s->nvolumes;
+    return r;
 }
 
 static int set_env(const struct container_spec *s, struct compose *c)
@@ -221,12 +211,16 @@ static int set_env(const struct container_spec *s, struct compose *c)
     char name[HOSTNAME_TEXT];
     const int r = sandbox_hostname(s->sandbox->request->config, name, s->e);
 
-    c->env.v = arena_alloc(s->a, (1 + s->config->n_envs) * sizeof *c->env.v);
+    c->env.v = arena_alloc(s->a, (1 + s->config->n_envs + s->cdi.env.n) * sizeof *c->env.v);
     if (r < 0 || !c->env.v)
         return r;
     c->env.v[c->env.n++] = (struct ac_pair){"HOSTNAME", text_printf(s->a, "%s", name)};
     for (size_t i = 0; i < s->config->n_envs; i++)
         c->env.v[c->env.n++] = (struct ac_pair){s->config->envs[i]->key, s->config->envs[i]->value};
+    for (words line = s->cdi.env.v; line && *line; line++) {
+        const size_t n = strcspn(*line, "=");
+        c->env.v[c->env.n++] = (struct ac_pair){arena_dup(s->a, *line, n), *line + n + 1};
+    }
     return 0;
 }
 
@@ -241,6 +235,14 @@ static void lift_task_limit(struct arena *a, struct app_flags *f)
     f->cgroup_conf = conf.v;
 }
 
+int container_needs_level_2(const struct container_spec *s, const char *feature)
+{
+    if (faccessat(s->pod->fd, MUTABLE_LEVEL_2_FILE, F_OK, 0) == 0)
+        return 0;
+    return err_say(s->e, ERR_CONFIG,
+                   "the release that started this pod has no %s; recreate the pod", feature);
+}
+
 int container_spec_make(struct container_spec *s)
 {
     const Cri__Resources *resources = s->config->on_linux ? s->config->on_linux->resources : NULL;
@@ -252,12 +254,14 @@ int container_spec_make(struct container_spec *s)
 
     if (is_in_vm && in_vm_check_container(s->config, s->e) < 0)
         return ERR_CONFIG;
+    s->cdi.env = s->cdi.gids = s->cdi.mount_options = (struct word_list){s->a};
     set_command(s, &wish);
     if (resources)
         resources_to_flags(resources, is_in_vm, s->a, f);
     lift_task_limit(s->a, f);
     int r = set_stop_signal(s, f) ?: set_streams(s, f) ?: set_pid(s, f) ?: security_to_flags(s, f);
     r = r ?: set_volumes(s, &c) ?: set_env(s, &c);
+    f->mount_options = s->cdi.mount_options.v;
     if (r == 0 && arena_failed(s->a))
         return err_say(s->e, ERR_LIMIT, "the request is too large");
     r = r ?: compose_wishes(&c, &wish, s->image, 1, &s->composed);

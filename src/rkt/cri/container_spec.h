@@ -5,7 +5,7 @@
 #define RKT_CRI_CONTAINER_SPEC_H
 
 #include "base/buf.h"
-#include "rkt/cri/pods.h"
+#include "rkt/cri/calls.h"
 #include "rkt/prepare/compose.h"
 
 struct container_spec {
@@ -15,6 +15,20 @@ struct container_spec {
     const struct image *image;
     struct arena *a;
     struct err *e;
+    const struct cri *cri;
+    struct store *store;
+    const struct pod *pod;
+
+    struct ac_volume *volumes; /* Both have room for APP_MOUNTS_MAX. */
+    struct ac_mount *mounts;
+    size_t nvolumes, nnames;
+    const char *volume_trees; /* the content of TREE_VOLUMES_FILE, or NULL */
+    struct {
+        struct word_list env, gids, mount_options;
+        struct cdi_node *nodes;
+        size_t nnodes;
+        struct json *hooks; /* as in config.json, or NULL */
+    } cdi;
 
     /* These are the results. */
     struct composed composed;
@@ -35,6 +49,24 @@ void resources_to_flags(const Cri__Resources *r, bool in_guest, struct arena *a,
                         struct app_flags *f);
 /* Takes over the fields of an update that are not 0. Strings and lists are borrowed. */
 void resources_merge(Cri__Resources *to, const Cri__Resources *update);
+
+/* Names the volume and mounts a copy. Of two at one place, such as /data and /data/, the later
+ * counts. */
+int container_add_volume(struct container_spec *s, struct ac_volume *volume, const char *target);
+/* Refuses the feature if the sandbox's stage1 would ignore it (MUTABLE_LEVEL_2_FILE). */
+int container_needs_level_2(const struct container_spec *s, const char *feature);
+
+/* Unpacks the image of a mount, unless that has been done. */
+int image_volume_make(struct container_spec *s, const Cri__Mount *m, struct ac_volume *ret);
+/* Once the app is in the pod, and before the store is closed: keeps those files for its life. */
+int image_volumes_keep(const struct container_spec *s);
+
+/* Calls cdi_apply for the devices that the request names, by field or by annotation. */
+int cdi_add_devices(struct container_spec *s);
+/* Adds volumes, and fills s->cdi. edits is part of a tree of cdi_spec.h, or NULL. */
+int cdi_apply(struct container_spec *s, const struct json *edits);
+/* Once the app is in the pod: makes its device nodes, and the bundle for its hooks. */
+int cdi_write_files(const struct container_spec *s);
 
 /* The files of container_security.c. */
 const Cri__ContainerSecurity *container_security(const Cri__ContainerConfig *config);

@@ -143,8 +143,8 @@ static int add_app(const struct cri *cri, struct store *store, struct container_
                    const struct container_image *image, struct err *e)
 {
     cleanup_free char *filter = xasprintf("appsinfo/%s/seccomp", spec->id);
-    cleanup_pod struct pod *p = NULL;
-    cleanup_close int lock = sandbox_open(cri, spec->sandbox, &p, e) ?: pod_lock_apps(p, e);
+    const struct pod *p = spec->pod;
+    cleanup_close int lock = pod_lock_apps(p, e);
     const struct prepare prepare = {cri->rkt,    store,
                                     spec->a,     &spec->composed,
                                     spec->image, .set_user = container_spec_set_user,
@@ -155,7 +155,7 @@ static int add_app(const struct cri *cri, struct store *store, struct container_
         return r;
     if (spec->filter.n && (r = file_write(p->fd, filter, buf_slice(&spec->filter), 0600)) < 0)
         err_set(e, r, "write the seccomp filter");
-    r = r ?: store_new(p, spec, image, e);
+    r = r ?: image_volumes_keep(spec) ?: cdi_write_files(spec) ?: store_new(p, spec, image, e);
     if (r < 0)
         (void)apps_remove(p, spec->a, spec->id, NULL);
     return r;
@@ -168,6 +168,7 @@ static int create_job(const struct cri *cri, const void *input, struct buf *resp
     uint8_t random[CONTAINER_ID_CHARS / 2];
     char id[CONTAINER_ID_CHARS + 1] = "";
     cleanup_store struct store *store = NULL;
+    cleanup_pod struct pod *pod = NULL;
     struct container_image image;
     struct arena a;
     struct container_spec spec = {t->sandbox,
@@ -176,6 +177,7 @@ static int create_job(const struct cri *cri, const void *input, struct buf *resp
                                   &image.image,
                                   &a,
                                   e,
+                                  cri,
                                   .filter.max = FILTER_BYTES_MAX,
                                   .user = CRI__LINUX_USER__INIT};
 
@@ -184,6 +186,9 @@ static int create_job(const struct cri *cri, const void *input, struct buf *resp
     arena_init(&a, JOB_ARENA_MAX);
     int r =
         store_open(cri->rkt, &store, e) ?: images_resolve(cri, store, &a, config->image, &image, e);
+    r = r ?: sandbox_open(cri, t->sandbox, &pod, e);
+    spec.store = store;
+    spec.pod = pod;
     r = r ?: container_spec_make(&spec) ?: add_app(cri, store, &spec, &image, e);
     return r ?: cri_pack_id(id, response);
 }

@@ -26,6 +26,7 @@ struct cri_conf {
     char **registry_mirrors; /* HOST=URL */
     int cgroup_driver;       /* enum cgroup_driver, as cgroup_driver_choose leaves it */
     bool require_trust;
+    char **cdi_spec_dirs;
 };
 
 /* It is the app of every call (grpc_call_app). */

@@ -13,13 +13,15 @@ unit_tests += [['rkt', 'rkt_cri_images', files('image/test_images.c', 'image/ima
 fuzz_targets += [['rkt', 'rkt_cri_image_name', files('image/fuzz_image_name.c', 'image/image_name.c'),
   declare_dependency(dependencies: [dep_cri_pb, dep_net, dep_rkt_fetch])]]
 
-cri_deps += [dep_gateway, dep_spdy]
+fuzz_targets += [['rkt', 'rkt_cri_cdi_spec', files('fuzz_cdi_spec.c', 'cdi_spec.c'), declare_dependency(dependencies: [dep_json, dep_yaml])]]
+
+cri_deps += [dep_gateway, dep_spdy, dep_yaml]
 cri_stream_sources = files('stream/exec_attach.c', 'stream/exec_command.c', 'stream/exec_sync.c', 'stream/stream_exec.c',
   'stream/exec_detached.c', 'stream/stream_fd.c', 'stream/stream_forward.c',
   'stream/stream_session.c', 'stream/streams.c')
 dep_rkt_cri = declare_dependency(dependencies: cri_deps, link_with: static_library('rkt_cri',
   'cadvisor.c', 'calls.c', 'cgroup_driver.c', 'container_security.c', 'container_spec.c', 'containers.c', 'counters.c', 'in_vm.c',
-  'job.c', 'layers.c', 'metrics.c',
+  'cdi_edits.c', 'cdi_find.c', 'cdi_spec.c', 'image_volume.c', 'job.c', 'layers.c', 'metrics.c',
   'pod_metrics.c', 'pods.c', 'queries.c', 'resources.c', 'sandbox_spec.c', 'sandboxes.c', 'server.c', 'stats.c', cri_image_sources,
   cri_stream_sources,
   include_directories: inc, dependencies: cri_deps))

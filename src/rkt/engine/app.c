@@ -14,6 +14,7 @@
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/hostside.h"
 #include "rkt/engine/mnt.h"
+#include "rkt/engine/oci_hooks.h"
 #include "rkt/engine/program.h"
 #include "rkt/engine/target.h"
 
@@ -182,7 +183,7 @@ static int enter_root(const struct inside *p, const struct plan_app *app, struct
     if (r < 0)
         return err_set(e, r, "mount the app's root");
     add_usual_files(app);
-    r = mount_all(p, app, e) ?: mask_paths(p, app, e);
+    r = mount_all(p, app, e) ?: oci_hooks_await(app, e) ?: mask_paths(p, app, e);
     if (r < 0)
         return r;
     make_working_dir(app);
@@ -263,6 +264,7 @@ struct confine app_confinement(const struct inside *p, uint32_t index)
         .gids = app->app->gids,
         .ngids = app->app->ngids,
         .caps = app->limits.caps & p->caps_max,
+        .ambient = app->options.ambient_caps,
         .no_new_privs = app->limits.no_new_privs,
         .may_gain = app->limits.may_gain_privs,
         .file_caps = app->file_caps,

@@ -11,13 +11,14 @@
 #include <sys/prctl.h>
 #include <sys/syscall.h>
 
-static int set_caps(uint64_t permitted, uint64_t effective)
+static int set_caps(uint64_t permitted, uint64_t effective, uint64_t inheritable)
 {
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct data[2] = {0};
 
     for (int i = 0; i < 2; i++) {
         data[i].permitted = (uint32_t)(permitted >> (32 * i));
+        data[i].inheritable = (uint32_t)(inheritable >> (32 * i));
         data[i].effective = (uint32_t)(effective >> (32 * i));
     }
     return syscall(SYS_capset, &head, data) < 0 ? -errno : 0;
@@ -48,7 +49,7 @@ int confine_caps(uint64_t bounding, uint64_t permitted)
 {
     int r = drop_bounding(bounding);
 
-    return r < 0 ? r : set_caps(permitted, permitted);
+    return r < 0 ? r : set_caps(permitted, permitted, 0);
 }
 
 void confine_end_with(pid_t parent)
@@ -131,9 +132,10 @@ int confine_idle(void)
  * capabilities of the program's file only if that set had them. */
 static int set_own_caps(const struct confine *c, uint64_t more)
 {
-    const uint64_t effective = (c->uid == 0 ? c->caps : 0) | more;
+    const uint64_t ambient = c->ambient & c->caps;
+    const uint64_t effective = (c->uid == 0 ? c->caps : ambient) | more;
 
-    return set_caps(effective | (c->file_caps ? c->caps : 0), effective);
+    return set_caps(effective | (c->file_caps ? c->caps : 0), effective, ambient);
 }
 
 static int give_up(const struct confine *c, struct err *e)
@@ -155,6 +157,10 @@ static int give_up(const struct confine *c, struct err *e)
     r = set_own_caps(c, c->seccomp.n && !no_gain ? CAP_BIT_SYS_ADMIN : 0);
     if (r < 0)
         return err_set(e, r, "give up capabilities");
+    for (int cap = 0; cap < 64; cap++)
+        if ((c->ambient & c->caps) >> cap & 1 &&
+            prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_RAISE, cap, 0, 0) < 0)
+            return err_set(e, -errno, "raise an ambient capability");
     /* As upstream: a filter and a user other than root go with no_new_privs, if nobody has said
      * that they need not. */
     if (no_gain && prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0)

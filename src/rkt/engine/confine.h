@@ -20,8 +20,9 @@ struct confine {
     gid_t gid;
     const uint32_t *gids; /* supplementary */
     size_t ngids;
-    uint64_t caps; /* the bounding set: what root and setuid programs may have. A part of this
-                      process' own */
+    uint64_t caps;    /* the bounding set: what root and setuid programs may have. A part of this
+                         process' own */
+    uint64_t ambient; /* Those of caps that the programs of any user have. */
     bool no_new_privs;
     bool may_gain;  /* a user other than root too, by what he executes; never with the former */
     bool file_caps; /* The first program gets the capabilities of its file despite no_new_privs. */

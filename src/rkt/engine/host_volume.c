@@ -54,6 +54,24 @@ static int set_volume(int fd, const struct plan_mount *m, bool device)
     return r == 0 && m->read_only && top_only ? mnt_set(fd, "", MOUNT_ATTR_RDONLY, false) : r;
 }
 
+static int set_options(int fd, const struct ac_volume *v, char *const *lines)
+{
+    static const struct {
+        const char *option;
+        uint64_t attr;
+    } known[] = {{"=nosuid", MOUNT_ATTR_NOSUID},
+                 {"=nodev", MOUNT_ATTR_NODEV},
+                 {"=noexec", MOUNT_ATTR_NOEXEC}};
+    const size_t n = strlen(v->name);
+    uint64_t attrs = 0;
+
+    for (; lines && *lines; lines++)
+        for (size_t i = 0; i < ARRAY_LEN(known); i++)
+            if (strncmp(*lines, v->name, n) == 0 && strcmp(*lines + n, known[i].option) == 0)
+                attrs |= known[i].attr;
+    return attrs ? mnt_set(fd, "", attrs, true) : 0;
+}
+
 /* The kernel would make a private mount without a word. */
 static int check_propagation(const struct ac_volume *v, const char *path, struct err *e)
 {
@@ -119,7 +137,8 @@ static int open_volume(const struct plan_app *app, struct plan_mount *m, int ns,
     const bool device = S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode);
     if (device && !fly && (r = isolate_device(app, m, &st, &fd)) < 0)
         return err_set(e, r, "volume \"%s\": copy the device \"%s\"", v->name, path);
-    r = set_volume(fd, m, device || app->nodes_anywhere);
+    r = set_volume(fd, m, device || app->nodes_anywhere)
+            ?: set_options(fd, v, app->options.mount_options);
     if (r == 0 && ns >= 0)
         r = users_map_mount(ns, fd, e);
     return r < 0 ? err_set(e, r, "volume \"%s\": attributes of \"%s\"", v->name, path)

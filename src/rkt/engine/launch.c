@@ -19,6 +19,7 @@
 #include "rkt/engine/cgroup.h"
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/mnt.h"
+#include "rkt/engine/oci_hooks.h"
 #include "rkt/engine/program.h"
 #include "rkt/engine/signals.h"
 
@@ -139,13 +140,21 @@ pid_t launch_app(struct run *run, int supervisor, struct err *e)
 
     if (r < 0)
         return r;
+    const pid_t hooks = oci_hooks_start(run->inside.plan.apps, e);
+    if (hooks < 0)
+        return hooks;
     l.ret_pid =
         mmap(NULL, sizeof *l.ret_pid, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     const pid_t helper = l.ret_pid == MAP_FAILED ? -1 : cgroup_fork(&l.app->cgroups, 0);
     if (helper == 0)
         helper_main(&l);
-    if (helper < 0)
-        return err_set(e, -errno, "start the app");
+    const int failure = helper < 0 ? -errno : 0;
+    if (hooks) {
+        close(take_fd(&run->inside.plan.apps->hooks));
+        (void)process_wait(hooks);
+    }
+    if (failure)
+        return err_set(e, failure, "start the app");
     /* A helper that has failed stands for the app, so that its status and its message count. */
     (void)process_ends_within(helper, PROCESS_NO_TIMEOUT);
     if (*l.ret_pid <= 0)

@@ -136,6 +136,7 @@ int plan_app(struct arena *a, const struct pod_manifest *m, const struct pod_app
                              .app = pa->app,
                              .read_only = pa->read_only_rootfs,
                              .of_docker = docker_made(&pa->annotations),
+                             .hooks = -1,
                              .root = -1};
     int r = plan_process(pa, ret, e);
     if (r == 0)

@@ -52,6 +52,7 @@ struct plan_app {
     char **env; /* "NAME=VALUE", NULL-terminated */
 
     /* Filled by the parent before the pod starts. */
+    int hooks;    /* the socket of oci_hooks_start, or -1 */
     int root;     /* detached mount */
     int stdio[3]; /* what the app gets as 0, 1, 2 */
     struct cgroup_set cgroups;

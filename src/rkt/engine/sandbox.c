@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include "base/process.h"
@@ -139,7 +140,7 @@ static void on_request(struct sandbox *s)
 /* A pod whose processes could not be recorded, as on a full disk, could never be stopped. */
 static void on_ready(struct sandbox *s)
 {
-    if (record_read("ppid") > 0)
+    if (record_read("ppid") > 0 && mknod(MUTABLE_LEVEL_2_FILE, S_IFREG | 0640, 0) == 0)
         record_pod(s->run->parent.podfd, s->run->parent.supervisor);
     s->state = record_read("pid") > 0 ? SANDBOX_RUNNING : SANDBOX_ENDED;
     if (s->state == SANDBOX_RUNNING)

@@ -83,6 +83,7 @@ static int take_account(const struct plan_app *app, struct confine *c, struct er
     c->gids = app->app->gids;
     c->ngids = app->app->ngids;
     c->may_gain = app->limits.may_gain_privs;
+    c->ambient = app->options.ambient_caps;
     c->file_caps = app->file_caps;
     for (int fd = 0; r == 0 && c->uid != 0 && fd < 3; fd++)
         (void)!fchown(fd, c->uid, (gid_t)-1);

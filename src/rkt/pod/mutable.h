@@ -41,6 +41,9 @@
 
 /* A pod with this file is a kubelet's, which decides when it is removed. */
 #define MUTABLE_CRI_FILE "cri-sandbox"
+/* A pod keeps the stage1 that started it. One that is newer than release 0.3 makes this empty file,
+ * and knows CONTROL_EXEC, hooks, ambient capabilities and the options of mounts. */
+#define MUTABLE_LEVEL_2_FILE "stage1-level-2"
 
 #define CGROUP_PARENT_FILE "cgroup-parent"
 #define CGROUP_PARENT_MAX  512 /* bytes with the NUL; the longest of kubelet's has about 150 */

@@ -196,6 +196,10 @@ static int set_options(const struct compose *c, const struct app_flags *f, struc
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (rows[i].value && ac_pairs_set(c->a, &pa->annotations, rows[i].name, rows[i].value) < 0)
             return compose_full(c);
+    const int r = add_lines(c, AC_AMBIENT_CAPS, f->ambient_caps, pa)
+                      ?: add_lines(c, AC_MOUNT_OPTIONS, f->mount_options, pa);
+    if (r < 0)
+        return r;
     return add_lines(c, AC_MASKED_PATHS, f->masked_paths, pa)
                ?: add_lines(c, AC_READ_ONLY_PATHS, f->read_only_paths, pa)
                       ?: add_lines(c, AC_CGROUP_CONF, f->cgroup_conf, pa);

@@ -22,7 +22,7 @@ struct app_flags {
     words annotations, user_annotations, user_labels;
     bool read_only_rootfs, pid1;
     /* Only an app of a mutable pod has these. */
-    words mnt_volumes, masked_paths, read_only_paths, cgroup_conf;
+    words mnt_volumes, masked_paths, read_only_paths, cgroup_conf, ambient_caps, mount_options;
     const char *streams[3], *pid, *log_path, *apparmor;
     bool stdin_once, privileged;
 };

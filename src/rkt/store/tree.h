@@ -29,6 +29,9 @@
 #define TREE_LAYER_ID  32 /* characters of a layer's: the first digits of its digest */
 #define TREE_STACK_MAX 48 /* layers mounted over each other */
 
+/* It lies beside an app's treeStoreID, and names the trees of its image volumes in the same way. */
+#define TREE_VOLUMES_FILE "volumeTrees"
+
 struct tree_stack { /* the folders an app's root is made of: "ID", the topmost first */
     char **ids;     /* in the arena */
     size_t n;

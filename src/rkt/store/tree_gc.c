@@ -5,7 +5,7 @@
 #include "base/file.h"
 #include "rkt/store/tree_internal.h"
 
-#define IDS_MAX            (64 << 10)         /* of one app: TREE_STACK_MAX lines */
+#define IDS_MAX            (128 << 10)        /* of one app: a line for each layer or volume */
 #define TREE_GONE          TREE_NEW "gone-"   /* begins the names of trees that are being removed */
 #define RESOLVE_MEMORY_MAX ((size_t)64 << 20) /* the records that one image is made of */
 
@@ -27,9 +27,9 @@ static int each(int dirfd, const char *path, see_fn *see, void *ctx)
     return r;
 }
 
-static int see_app(void *ctx, int dirfd, const char *name)
+static int see_ids(void *ctx, int dirfd, const char *app, const char *file)
 {
-    cleanup_free char *path = xasprintf("%s/treeStoreID", name);
+    cleanup_free char *path = xasprintf("%s/%s", app, file);
     cleanup_buf struct buf b;
 
     buf_init(&b, IDS_MAX);
@@ -46,6 +46,11 @@ static int see_app(void *ctx, int dirfd, const char *name)
         at += n + 1;
     }
     return 0;
+}
+
+static int see_app(void *ctx, int dirfd, const char *name)
+{
+    return see_ids(ctx, dirfd, name, "treeStoreID") ?: see_ids(ctx, dirfd, name, TREE_VOLUMES_FILE);
 }
 
 static int see_pod(void *ctx, int dirfd, const char *name)
