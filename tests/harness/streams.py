@@ -156,6 +156,10 @@ class Node:
         self.cri, self.sandbox = cri, cri.sandbox()
         self.container = cri.start(self.sandbox, "exec sleep 1000", security=dict(run_as_username="web"), working_dir="/etc")
 
+    def avoid_monitor(self):
+        """ExecSync then starts `rkt-stage1 enter`, as it does for a pod of release 0.3."""
+        (self.cri.rkt.folder(self.sandbox) / "stage1-level-2").unlink()
+
     def sync(self, script, **fields):
         return self.cri.ExecSync(id=self.container, cmd=["/bin/sh", "-c", script], **fields)
 

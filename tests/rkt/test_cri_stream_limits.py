@@ -178,6 +178,7 @@ def status_of(pid, field):
 @pytest.mark.parametrize("end", ["cancel", "timeout"])
 def test_a_command_that_is_given_up_on_a_busy_machine_does_not_keep_its_pod(node, end):
     """The two processes above the command get no processor time until the pod's removal has killed the lower one."""
+    node.avoid_monitor()
     others = set(node.cri.children())
     call = node.sync("exec sleep 43210", timeout=HOUR, deadline=2 * HOUR, later=True)
     engine, = until(lambda: set(node.cri.children()) - others)
@@ -198,6 +199,7 @@ def test_a_command_that_is_given_up_on_a_busy_machine_does_not_keep_its_pod(node
 
 def test_a_command_that_is_given_up_during_a_slow_start_is_never_made(node):
     """The process that makes the command stalls in the app's working directory, for longer than the engine waits for an orphan."""
+    node.avoid_monitor()
     others = set(node.cri.children())
     argv = ["strace", "-f", "-p", str(node.cri.process.pid), "-P", "/etc", "-e", "trace=chdir", "-e", "inject=chdir:delay_exit=3s"]
     with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as tracer:
@@ -298,6 +300,7 @@ def test_commands_are_limited(node, stack):
             assert (refusal.code(), refusal.details()) == (grpc.StatusCode.RESOURCE_EXHAUSTED, "2000 commands are running already")
             return False
 
+    node.avoid_monitor()
     serve_with_descriptors(node, stack, 16384)
     held = []
     for _ in range(4):  # One connection carries only so many calls at a time.

@@ -30,6 +30,12 @@ def node(rkt):
         yield Node(cri)
 
 
+@pytest.fixture(params=["monitor", "enter"])
+def each_way(node, request):
+    if request.param == "enter":
+        node.avoid_monitor()
+
+
 @pytest.fixture
 def listener():
     with socket.create_server(("127.0.0.1", 0)) as sock:
@@ -37,16 +43,17 @@ def listener():
         yield sock
 
 
-def test_exec_sync_runs_as_the_container_does(node):
+def test_exec_sync_runs_as_the_container_does(node, each_way):
     result = node.sync("id -u; pwd; echo -n $TERM; cat; echo -n wrong >&2; exit 3")
     assert (result.out, result.err, result.exit_code) == (b"33\n/etc\n", b"wrong", 3)
     assert node.sync("kill -9 $$").exit_code == 137
     assert node.sync("sleep 1000 & echo left").out == b"left\n"
+    assert node.sync("yes & yes & yes & usleep 10000").exit_code == 0
     assert [node.sync(f"exit {code}").exit_code for code in (203, 254)] == [203, 254]
     assert node.sync("ls /proc/$$/fd; true").out.split() == [b"0", b"1", b"2"]
 
 
-def test_a_command_that_was_not_executed_has_a_reason_and_no_exit_code(node):
+def test_a_command_that_was_not_executed_has_a_reason_and_no_exit_code(node, each_way):
     homeless = node.cri.start(node.sandbox, "rmdir /home/gone; echo up; exec sleep 1000", working_dir="/home/gone")
     until(lambda: "up" in node.cri.output(homeless))
     for container, program, reason in (node.container, "/missing", "/missing"), (node.container, "/etc", "folder"), (homeless, "/bin/sh", "/home/gone"):
@@ -60,6 +67,7 @@ def test_a_command_that_was_not_executed_has_a_reason_and_no_exit_code(node):
 
 
 def test_a_command_whose_engine_is_killed_has_no_exit_code(node):
+    node.avoid_monitor()
     call = node.sync("sleep 4323; true", later=True)
     until(lambda: node.runs("4323"))
     engine, = node.cri.children()
@@ -67,7 +75,7 @@ def test_a_command_whose_engine_is_killed_has_no_exit_code(node):
     assert "status 137" in call.exception().details()
 
 
-def test_exec_sync_kills_its_command_after_the_timeout_or_a_cancel(node):
+def test_exec_sync_kills_its_command_after_the_timeout_or_a_cancel(node, each_way):
     assert failure(node.sync, script="sleep 4321 & trap '' TERM; yes 4321", timeout=1) == "DEADLINE_EXCEEDED"
     assert not node.runs("4321")
     call = node.sync("sleep 4322; true", later=True)

@@ -22,6 +22,7 @@ enum control_verb {
     CONTROL_ATTACH = 2,     /* The streams follow the response. */
     CONTROL_REOPEN_LOG = 3, /* The new file exists when the response comes. */
     CONTROL_UPDATE = 4,     /* Applies the limits that the pod manifest now has. */
+    CONTROL_EXEC = 5,       /* Runs a command beside the app: probes.h. */
 };
 #define CONTROL_STOP_NEVER   (-1)
 #define CONTROL_STOP_DEFAULT (-2) /* the app's own time limit */

@@ -6,7 +6,7 @@ rkt_engine_sources = files(
   'cgroup_tree.c', 'confine.c', 'console.c', 'control.c', 'launch.c', 'mask.c', 'monitor.c', 'relay.c', 'sandbox.c',
   'diagnose.c', 'enter.c', 'event.c', 'gc.c', 'guard.c', 'host_cgroups.c', 'host_copy.c', 'host_dev.c', 'host_order.c', 'host_root.c', 'host_volume.c', 'load.c', 'mnt.c',
   'output.c', 'plan.c', 'program.c', 'ready.c', 'record.c', 'run.c', 'run_apps.c', 'run_network.c', 'signals.c', 'stage1.c', 'stop.c', 'supervisor.c',
-  'oci_hooks.c', 'sysctl.c', 'target.c', 'template.c', 'users.c', 'visit.c', 'watch.c')
+  'oci_hooks.c', 'probes.c', 'sysctl.c', 'target.c', 'template.c', 'users.c', 'visit.c', 'watch.c')
 # How to start it and talk to it, for those who do.
 lib_rkt_guard = static_library('rkt_guard', 'control.c', 'event.c', 'guard.c', 'mnt.c', include_directories: inc, dependencies: dep_base)
 dep_rkt_guard = declare_dependency(link_with: lib_rkt_guard, dependencies: dep_base)

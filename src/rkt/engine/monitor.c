@@ -13,6 +13,7 @@
 #include "rkt/engine/failpoint.h"
 #include "rkt/engine/guard.h"
 #include "rkt/engine/load.h"
+#include "rkt/engine/probes.h"
 #include "rkt/engine/record.h"
 #include "rkt/engine/relay.h"
 
@@ -28,6 +29,7 @@ struct monitor {
     struct output log;
     struct stream streams[2];
     struct relay relay;
+    struct probes *probes;
     bool stopping, overdue;
     uint64_t kill_at_ns;
 };
@@ -162,6 +164,8 @@ static void read_request(struct monitor *m)
         relay_add(&m->relay, take_fd(&client), request.verb == CONTROL_ATTACH);
     else if (request.verb == CONTROL_REOPEN_LOG)
         control_respond(client, output_reopen(&m->log, &e), &e);
+    else if (request.verb == CONTROL_EXEC)
+        probes_add(&m->probes, &m->process, take_fd(&client));
     else if (request.verb == CONTROL_UPDATE)
         control_respond(client, update(m, &e), &e);
     else
@@ -200,7 +204,7 @@ static void follow(struct monitor *m)
 {
     for (;;) {
         const int full = relay_find_full(&m->relay);
-        struct pollfd fds[AT_RELAY + RELAY_FDS_MAX] = {
+        struct pollfd fds[AT_RELAY + RELAY_FDS_MAX + PROBES_FDS_MAX] = {
             {m->process.pidfd, POLLIN},
             {m->start.supervisor, POLLIN},
             {m->process.events, POLLIN},
@@ -209,10 +213,12 @@ static void follow(struct monitor *m)
             {full < 0 ? m->process.outputs[0] : -1, POLLIN},
             {full < 0 ? m->process.outputs[1] : -1, POLLIN},
             {full, POLLOUT}};
-        const size_t n = AT_RELAY + relay_list(&m->relay, fds + AT_RELAY);
+        const size_t at_probes = AT_RELAY + relay_list(&m->relay, fds + AT_RELAY);
+        const size_t n = at_probes + probes_list(m->probes, fds + at_probes);
 
         if (poll(fds, n, kill_if_due(m)) <= 0)
             continue;
+        probes_step(m->probes, fds + at_probes);
         if (fds[AT_APP].revents)
             return;
         if (fds[AT_POD].revents) {
@@ -248,6 +254,7 @@ static int finish(struct monitor *m, const char **ret_reason)
 {
     /* This ends the handlers, which may hold the pipe. The app's process is inspected after it. */
     app_process_remove(&m->process, m->start.app);
+    probes_finish(m->probes);
     read_progress(m);
     const int code = app_process_wait(&m->process);
     relay_stop_waiting(&m->relay);

@@ -19,6 +19,7 @@ struct exec_spec {
     /* Called when a read or a write may get further. It may close the process. */
     void (*on_event)(void *ctx);
     void *ctx;
+    bool is_probe; /* It has neither input nor a terminal, so the app's monitor can start it. */
 };
 
 struct exec {

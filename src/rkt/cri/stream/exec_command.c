@@ -1,4 +1,5 @@
-/* A new command in a container. It runs below `rkt-stage1 enter`, which relays its streams. */
+/* A new command in a container. It runs below `rkt-stage1 enter`, which relays its streams. A probe
+ * runs below the app's monitor if it can, which costs less. */
 #include "rkt/cri/stream/exec.h"
 
 #include <fcntl.h>
@@ -11,6 +12,7 @@
 #include "rkt/cri/stream/stream_fd.h"
 #include "rkt/cri/stream/streams.h"
 #include "rkt/engine/engine.h"
+#include "rkt/engine/probes.h"
 
 /* Each is three processes. 110 pods have a few hundred probes, for which sessions leave room. */
 #define COMMANDS_MAX (SESSIONS_MAX + 1000)
@@ -20,8 +22,9 @@
 
 struct command {
     struct exec base;
-    pid_t pid;
-    struct stream_fd *process; /* NULL once it has been reaped */
+    pid_t pid;                 /* of the engine, or 0 below a monitor */
+    struct stream_fd *process; /* its pidfd or the monitor's socket; NULL after the end */
+    size_t late_bytes[3];      /* read since then */
     struct stream_fd *stdio[3];
     int report; /* the pipe of ENTER_REPORT_FD */
     bool tty, wanted[3];
@@ -31,7 +34,7 @@ struct command {
     void *ctx;
 };
 
-static size_t ncommands;
+static size_t ncommands, nprobes;
 
 int exec_find_container(const struct cri *cri, const char *id, struct container **ret,
                         struct err *e)
@@ -47,26 +50,49 @@ int exec_find_container(const struct cri *cri, const char *id, struct container 
 static void on_closed(uv_handle_t *timer)
 {
     ncommands--;
+    nprobes -= !((struct command *)timer->data)->pid;
     free(timer->data);
+}
+
+static void reap_engine(struct command *c, bool has_begun)
+{
+    const int status = process_wait(c->pid), code = process_exit_code(status);
+
+    if (!has_begun || !WIFEXITED(status))
+        err_say(&c->base.failure, -EIO, "rkt-stage1 has ended with status %d %s", code,
+                has_begun ? "while the command ran" : "before the command began");
+    else
+        c->base.exit_code = code;
+}
+
+static void read_monitor(struct command *c)
+{
+    struct control_message m;
+    const int r = control_read(c->process->fd, &m, MSG_DONTWAIT);
+
+    if (r == 1 && m.channel == CHANNEL_EXIT && m.payload.n == 1)
+        c->base.exit_code = m.payload.p[0];
+    else if (r != 1 || control_response(&m, &c->base.failure) == 0)
+        err_say(&c->base.failure, -EIO, "the container's monitor has ended before the command");
 }
 
 /* kubelet counts any exit code against a probe, so none is given that is not the command's. */
 static void take_result(struct command *c)
 {
-    const int status = process_wait(c->pid), code = process_exit_code(status);
     cleanup_close int report = take_fd(&c->report);
     char text[ERR_MSG_MAX] = "";
     const bool has_begun = read(report, text, sizeof text - 1) > 0 && !text[0];
     char *reason = text + has_begun;
 
-    utf8_tame(reason, strlen(reason), false);
-    if (*reason)
-        err_say(&c->base.failure, -ENOEXEC, "%s", reason);
-    else if (!has_begun || !WIFEXITED(status))
-        err_say(&c->base.failure, -EIO, "rkt-stage1 has ended with status %d %s", code,
-                has_begun ? "while the command ran" : "before the command began");
+    if (c->pid)
+        reap_engine(c, has_begun);
     else
-        c->base.exit_code = code;
+        read_monitor(c);
+    utf8_tame(reason, strlen(reason), false);
+    if (*reason) {
+        err_say(&c->base.failure, -ENOEXEC, "%s", reason);
+        c->base.exit_code = 0;
+    }
 }
 
 static void on_process_end(void *ctx)
@@ -93,6 +119,10 @@ void exec_kill(struct exec *x)
 
     if (!c->process || uv_is_active((uv_handle_t *)&c->kill_timer))
         return;
+    if (!c->pid) {
+        shutdown(c->process->fd, SHUT_WR);
+        return;
+    }
     kill(c->pid, SIGTERM);
     uv_timer_start(&c->kill_timer, on_kill_timer, KILL_MS, 0);
 }
@@ -112,7 +142,7 @@ void exec_redirect(struct exec *x, void (*on_event)(void *ctx), void *ctx)
     }
 }
 
-/* Only the engine writes to our pipes, so all output is in them when it has exited. */
+/* All output is in the pipes at the end. What a probe has left behind may go on filling them. */
 static int command_read(struct exec *x, struct control_message *ret)
 {
     struct command *c = container_of(x, struct command, base);
@@ -123,7 +153,8 @@ static int command_read(struct exec *x, struct control_message *ret)
             continue;
         c->stdio[i]->readable |= !c->process;
         const ssize_t n = stream_fd_read(c->stdio[i], ret->bytes, CONTROL_PAYLOAD_MAX);
-        if (n > 0 && c->wanted[i]) {
+        c->late_bytes[i] += n > 0 && !c->process ? (size_t)n : 0;
+        if (n > 0 && c->wanted[i] && c->late_bytes[i] <= PIPE_BYTES) {
             ret->channel = (enum control_channel)i;
             ret->payload = slice_of(ret->bytes, (size_t)n);
             return 1;
@@ -169,6 +200,10 @@ static void command_close(struct exec *x)
     struct command *c = container_of(x, struct command, base);
 
     exec_kill(x);
+    if (!c->pid) { /* The monitor reaps it. */
+        stream_fd_close(&c->process);
+        cleanup_close_p(&c->report);
+    }
     c->on_event = NULL;
     for (int i = 0; i < 3; i++)
         stream_fd_close(&c->stdio[i]);
@@ -224,16 +259,10 @@ static bool open_terminal(struct stdio *s)
     return s->ours[STDIN_FILENO] >= 0 && tcsetattr(master, TCSANOW, &modes) == 0;
 }
 
-static int start_engine(const struct cri *cri, const struct exec_spec *spec, const struct stdio *s,
-                        pid_t *ret, struct err *e)
+static int start_engine(const struct cri *cri, const struct container *c, const struct pod *pod,
+                        const struct exec_spec *spec, const struct stdio *s, pid_t *ret,
+                        struct err *e)
 {
-    cleanup_pod struct pod *pod = NULL;
-    struct container *c;
-    const int r =
-        exec_find_container(cri, spec->container, &c, e) ?: sandbox_open(cri, c->sandbox, &pod, e);
-
-    if (r != 0)
-        return r;
     cleanup_free char *path = in_vm(c->sandbox->request)
                                   ? in_vm_stage1(cri)
                                   : xasprintf("/proc/%d/fd/%d", (int)getpid(), cri->stage1);
@@ -256,6 +285,36 @@ static int start_engine(const struct cri *cri, const struct exec_spec *spec, con
     return process_start(&conf, ret, e);
 }
 
+/* Returns a descriptor that becomes readable at the command's end. Half of a monitor's slots are
+ * left for the probes that it is still killing. */
+static int start(const struct cri *cri, const struct exec_spec *spec, struct stdio *s,
+                 pid_t *ret_engine, struct err *e)
+{
+    cleanup_pod struct pod *pod = NULL;
+    struct container *c;
+    int r =
+        exec_find_container(cri, spec->container, &c, e) ?: sandbox_open(cri, c->sandbox, &pod, e);
+
+    if (r != 0)
+        return r;
+    if (spec->is_probe && nprobes < PROBES_MAX / 2 && !in_vm(c->sandbox->request)) {
+        const int fds[] = {s->theirs[STDOUT_FILENO], s->theirs[STDERR_FILENO], s->report[1]};
+        const int sock = probe_request(pod->fd, c->id, spec->cmd, spec->ncmd, fds);
+        if (sock >= 0)
+            return sock;
+    }
+    r = start_engine(cri, c, pod, spec, s, ret_engine, e);
+    if (r < 0)
+        return r;
+    close(take_fd(&s->theirs[STDOUT_FILENO])); /* This leaves a descriptor for the pidfd. */
+    const int pidfd = process_watch(*ret_engine);
+    if (pidfd >= 0)
+        return pidfd;
+    kill(*ret_engine, SIGKILL);
+    process_wait(*ret_engine);
+    return err_set(e, pidfd, "watch the command");
+}
+
 int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **ret, struct err *e)
 {
     __attribute__((cleanup(stdio_close))) struct stdio s = {{-1, -1, -1}, {-1, -1, -1}, {-1, -1}};
@@ -266,20 +325,13 @@ int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **re
     if (!(spec->tty ? open_terminal(&s) : open_pipes(&s, spec->streams[STDIN_FILENO])) ||
         pipe2(s.report, O_CLOEXEC | O_NONBLOCK) < 0)
         return err_set(e, -errno, "make the command's input and output");
-    const int r = start_engine(cri, spec, &s, &pid, e);
-    if (r < 0)
-        return r;
-    close(take_fd(&s.theirs[STDOUT_FILENO])); /* This leaves a descriptor for the pidfd. */
-    const int pidfd = process_watch(pid);
-    if (pidfd < 0) {
-        kill(pid, SIGKILL);
-        process_wait(pid);
-        return err_set(e, pidfd, "watch the command");
-    }
+    const int process = start(cri, spec, &s, &pid, e);
+    if (process < 0)
+        return process;
     struct command *c = xmalloc(sizeof *c);
     *c = (struct command){.base.ops = &command_ops,
                           .pid = pid,
-                          .process = stream_fd_new(&cri->daemon.loop, pidfd, on_process_end, c),
+                          .process = stream_fd_new(&cri->daemon.loop, process, on_process_end, c),
                           .report = take_fd(&s.report[0]),
                           .tty = spec->tty,
                           .on_event = spec->on_event,
@@ -294,6 +346,7 @@ int exec_command(struct cri *cri, const struct exec_spec *spec, struct exec **re
     uv_timer_init(&cri->daemon.loop, &c->kill_timer);
     c->kill_timer.data = c;
     ncommands++;
+    nprobes += !pid;
     *ret = &c->base;
     return 0;
 }

@@ -113,7 +113,8 @@ void exec_sync(struct grpc_call *call, const ProtobufCMessage *msg, struct slice
                                    .ncmd = request->n_cmd,
                                    .streams = {false, true, true},
                                    .on_event = on_event,
-                                   .ctx = s};
+                                   .ctx = s,
+                                   .is_probe = true};
     struct err e = {0};
     const int r = spec.ncmd ? exec_command(cri, &spec, &s->exec, &e)
                             : err_say(&e, -EINVAL, "the command is empty");
