@@ -164,7 +164,7 @@ static int write_bundle(const struct container_spec *s)
         json_add(list_in(a, process, "env"),
                  json_fmt(a, "%s=%s", app->env.v[i].name, app->env.v[i].value));
     json_set_cstr(process, "cwd", json_cstr(a, app->working_dir ?: "/"));
-    json_set_cstr(root, "path", json_cstr(a, rootfs));
+    json_set_cstr(root, "path", json_cstr(a, "rootfs"));
     json_set_cstr(config, "ociVersion", json_cstr(a, OCI_VERSION));
     json_set_cstr(config, "root", root);
     json_set_cstr(config, "process", process);

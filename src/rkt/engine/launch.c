@@ -140,7 +140,7 @@ pid_t launch_app(struct run *run, int supervisor, struct err *e)
 
     if (r < 0)
         return r;
-    const pid_t hooks = oci_hooks_start(run->inside.plan.apps, e);
+    const pid_t hooks = oci_hooks_start(&run->inside, e);
     if (hooks < 0)
         return hooks;
     l.ret_pid =

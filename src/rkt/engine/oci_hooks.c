@@ -10,13 +10,23 @@
 #include "base/process.h"
 #include "base/utf8.h"
 #include "rkt/engine/control.h"
-#include "rkt/engine/inside.h"
 #include "rkt/engine/load.h"
 #include "rkt/engine/mnt.h"
 
 /* For a hook that names no timeout. kubelet gives up a start after two minutes. */
 #define TIMEOUT_DEFAULT_S 100
 #define HOST_ROOT         "/fs" /* The app no longer needs this directory of the pod's empty root. */
+/* The pod's own users cannot reach its directory, so their hooks get a copy of the bundle here. */
+#define USERS_BUNDLE "/tmp"
+
+struct runner {
+    const struct inside *pod;
+    const char *bundle;
+    pid_t app;
+    struct buf text; /* of config.json */
+    struct json *config;
+    struct arena arena;
+};
 
 static const char **strings_of(struct arena *a, const struct json *list)
 {
@@ -59,20 +69,41 @@ static int run_hook(struct arena *a, const struct json *hook, const char *bundle
                    process_exit_code(result.status), (int)text.n, (const char *)text.p);
 }
 
-static int run_stage(struct arena *a, const struct json *config, const char *stage,
-                     const char *bundle, struct slice state, struct err *e)
+static int run_stage(struct runner *h, const char *stage, struct err *e)
 {
-    json_each (hook, json_get(json_get(config, "hooks"), stage))
-        if (run_hook(a, hook, bundle, state, e) < 0)
+    struct arena *a = &h->arena;
+    struct json *state = json_obj(a);
+
+    json_set_cstr(state, "ociVersion", json_cstr(a, OCI_VERSION));
+    json_set_cstr(state, "id", json_cstr(a, h->pod->plan.apps->name));
+    json_set_cstr(state, "status", json_cstr(a, "creating"));
+    json_set_cstr(state, "pid", json_i64(a, h->app));
+    json_set_cstr(state, "bundle", json_cstr(a, h->bundle));
+    json_each (hook, json_get(json_get(h->config, "hooks"), stage))
+        if (run_hook(a, hook, h->bundle, json_text(a, state), e) < 0)
             return err_wrap(e, e->code, "%s hook", stage);
     return 0;
 }
 
+/* To another user namespace the app's mounts would be locked, and a hook could not pivot to them.
+ */
+static int join_users(struct runner *h, int process)
+{
+    const pid_t monitor = getppid();
+    const int r = setns(process, CLONE_NEWUSER) < 0 ? -errno : inside_become_root(h->pod, NULL);
+
+    confine_end_with(monitor);
+    if (r < 0 || mount("tmpfs", HOST_ROOT USERS_BUNDLE, "tmpfs", 0, NULL) < 0 ||
+        mkdir(HOST_ROOT USERS_BUNDLE "/rootfs", 0700) < 0)
+        return r ?: -errno;
+    h->bundle = USERS_BUNDLE;
+    return file_write(AT_FDCWD, HOST_ROOT USERS_BUNDLE "/config.json", buf_slice(&h->text), 0600);
+}
+
 /* A hook expects the host's files and the app's root in the app's mount namespace, where what it
  * mounts stays. The copy of the host's mounts goes when the app changes to its root. */
-static int join_app(int process, const char *bundle, struct err *e)
+static int join_app(struct runner *h, int process, struct err *e)
 {
-    cleanup_free char *rootfs = xasprintf(HOST_ROOT "%s/rootfs", bundle);
     /* A new namespace lacks the mounts of other mount namespaces, which could not be attached. */
     cleanup_close int host = unshare(CLONE_NEWNS) < 0 ? -errno : mnt_copy(AT_FDCWD, "/", true);
 
@@ -80,54 +111,50 @@ static int join_app(int process, const char *bundle, struct err *e)
         return err_set(e, host, "copy the host's mounts for the hooks");
     if (setns(process, CLONE_NEWNS | CLONE_NEWNET | CLONE_NEWUTS | CLONE_NEWIPC) < 0)
         return err_set(e, -errno, "join the app for its hooks");
-    const int r = mnt_attach(host, AT_FDCWD, HOST_ROOT) ?: mnt_move("/root", AT_FDCWD, rootfs);
+    int r = mnt_attach(host, AT_FDCWD, HOST_ROOT);
+    if (r == 0 && h->pod->own_users)
+        r = join_users(h, process);
+    cleanup_free char *rootfs = xasprintf(HOST_ROOT "%s/rootfs", h->bundle);
+    r = r ?: mnt_move("/root", AT_FDCWD, rootfs);
     if (r < 0 || chroot(HOST_ROOT) < 0 || chdir("/") < 0)
         return err_set(e, r ?: -errno, "mount the app's root for its hooks");
     return 0;
 }
 
-static int run_all(struct arena *a, const char *app, const char *bundle, pid_t pid, struct err *e)
+static int run_all(struct runner *h, struct err *e)
 {
-    cleanup_free char *path = xasprintf("%s/config.json", bundle);
-    cleanup_buf struct buf text = {.max = MANIFEST_MAX};
-    cleanup_close int process = process_watch(pid);
-    struct json *config = NULL, *state = json_obj(a);
-    int r = file_read(AT_FDCWD, path, &text);
+    cleanup_free char *path = xasprintf("%s/config.json", h->bundle);
+    cleanup_close int process = process_watch(h->app);
+    int r = file_read(AT_FDCWD, path, &h->text);
 
     if (r < 0)
         return err_set(e, r, "read %s", path);
-    json_set_cstr(state, "ociVersion", json_cstr(a, OCI_VERSION));
-    json_set_cstr(state, "id", json_cstr(a, app));
-    json_set_cstr(state, "status", json_cstr(a, "creating"));
-    json_set_cstr(state, "pid", json_i64(a, pid));
-    json_set_cstr(state, "bundle", json_cstr(a, bundle));
-    const struct slice input = json_text(a, state);
-    r = json_parse_object(a, buf_slice(&text), &config, e);
-    r = r ?: run_stage(a, config, "createRuntime", bundle, input, e);
-    r = r ?: join_app(process, bundle, e);
-    return r ?: run_stage(a, config, "createContainer", bundle, input, e);
+    r = json_parse_object(&h->arena, buf_slice(&h->text), &h->config, e);
+    r = r ?: run_stage(h, "createRuntime", e);
+    r = r ?: join_app(h, process, e);
+    return r ?: run_stage(h, "createContainer", e);
 }
 
-static noreturn void runner_main(const char *app, const char *bundle, int sock)
+static noreturn void runner_main(const struct inside *p, const char *bundle, int sock)
 {
+    struct runner h = {p, bundle, .text.max = MANIFEST_MAX};
     struct err e = {0};
     struct event request;
-    struct arena a;
-    pid_t pid;
 
     app_keep_only(&sock, 1);
-    arena_init(&a, PLAN_MAX);
+    arena_init(&h.arena, PLAN_MAX);
     if (poll(&(struct pollfd){sock, POLLIN}, 1, -1) == 1 &&
-        event_receive(sock, &request, &pid, &(int){0}) == 1) {
-        const int r = run_all(&a, app, bundle, pid, &e);
+        event_receive(sock, &request, &h.app, &(int){0}) == 1) {
+        const int r = run_all(&h, &e);
         utf8_tame(e.msg, strlen(e.msg), false);
         control_respond(sock, r, &e);
     }
     _exit(0);
 }
 
-pid_t oci_hooks_start(struct plan_app *app, struct err *e)
+pid_t oci_hooks_start(const struct inside *p, struct err *e)
 {
+    struct plan_app *app = p->plan.apps;
     cleanup_free char *path = xasprintf(OCI_BUNDLE, app->name), *bundle = realpath(path, NULL);
     int pair[2];
 
@@ -142,7 +169,7 @@ pid_t oci_hooks_start(struct plan_app *app, struct err *e)
     const pid_t monitor = getpid(), pid = fork();
     if (pid == 0) {
         confine_end_with(monitor);
-        runner_main(app->name, bundle, theirs);
+        runner_main(p, bundle, theirs);
     }
     return pid < 0 ? err_set(e, -errno, "start a process for the hooks") : pid;
 }
