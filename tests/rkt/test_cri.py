@@ -161,8 +161,8 @@ def test_command_environment_and_user(cri):
 
 def test_capabilities_and_filters(rkt, cri):
     sandbox, profile = cri.sandbox(privileged=True), rkt.dir / "profile.json"
-    profile.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["sethostname"], "action": "SCMP_ACT_ERRNO"}]}))
-    script = "echo $(grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/self/status | cut -f2) $(hostname x 2>/dev/null; echo $?)"
+    profile.write_text(json.dumps({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["unshare"], "action": "SCMP_ACT_ERRNO"}]}))
+    script = "echo $(grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/self/status | cut -f2) $(unshare -u true 2>/dev/null; echo $?)"
     admin = dict(capabilities=dict(drop=["all"], add=["sys_admin"]))
     for security, prints in [({}, "00000000a80425fb 0 0 1"), (dict(capabilities=dict(drop=["ALL"]), no_new_privs=True), "0000000000000000 1 0 1"),
                              (dict(seccomp={}, run_as_user=dict(value=33)), "00000000a80425fb 0 2 1"),

@@ -248,8 +248,22 @@ def limits_and_figures_are_those_of_the_guest(m):
     assert m.shell(container, "cat /sys/fs/cgroup/memory.max /sys/fs/cgroup/cpu.max").split() == [str(64 * MIB), "50000", "100000"]
 
 
+def images_are_volumes_and_capabilities_are_ambient(m):
+    volume = dict(container_path="/v", image=dict(image=m.cri.image), image_sub_path="etc")
+    seen = m.cri.run(m.sandbox, "cat /v/passwd /proc/self/status; touch /v/x", mounts=[volume],
+                     security=dict(run_as_username="web", capabilities=dict(add_ambient=["DAC_OVERRIDE"])))
+    assert "web:x:33" in seen and f"CapAmb:\t{2:016x}" in seen and "Read-only" in seen
+
+
+def a_command_outlives_its_client(m):
+    with m.exec(Spdy, "echo started; cat; seq 999 && touch /tmp/done", ["stdin", "stdout"], tty=True) as client:
+        client.read("stdout", b"started")
+    until(lambda: m.sync("test -e /tmp/done").exit_code == 0, pause=0.5)
+
+
 def what_a_guest_cannot_have_is_refused(m):
     for config, why in [(dict(devices=[mount("/dev/null", "/dev/x")]), "devices of the host"),
+                        (dict(cdi_devices=[dict(name="example.com/gpu=0")]), "cannot have CDI devices"),
                         (dict(mounts=[mount(m.cri.socket, "/socket")]), "a socket"),
                         (dict(mounts=[mount(m.cri.logs, "/logs", propagation=1)]), "mountPropagation"),
                         (dict(security=dict(namespace_options=dict(pid=NODE))), "hostPID"),
@@ -279,14 +293,15 @@ def a_stop_ends_the_machine(m):
 @pytest.mark.slow
 @pytest.mark.parametrize("steps", [
     pytest.param([the_pod_has_its_own_kernel_and_its_settings, no_process_that_reads_from_the_guest_is_root,
-                  volumes_are_shared_and_read_only_on_the_host, what_a_guest_cannot_have_is_refused], id="isolation"),
+                  volumes_are_shared_and_read_only_on_the_host, images_are_volumes_and_capabilities_are_ambient,
+                  a_command_outlives_its_client, what_a_guest_cannot_have_is_refused], id="isolation"),
     pytest.param([containers_end_with_their_output_and_status, a_stop_has_its_grace, commands_run_as_the_container_does, clients_attach,
                   ports_are_reached, limits_and_figures_are_those_of_the_guest, a_killed_monitor_leaves_no_export,
                   the_pod_outlives_the_server], id="use", marks=pytest.mark.vm)])
 def test_a_sandbox_in_a_virtual_machine(machines, cri, steps):
     size = dict(resources=dict(memory_limit_in_bytes=128 * MIB), overhead=dict(memory_limit_in_bytes=448 * MIB))
     m = Machine(cri, hostname="web", dns_config=dict(servers=["10.0.0.10"]), port_mappings=[dict(container_port=80, host_port=8080)],
-                on_linux=dict(sysctls=pairs(**{"net.core.somaxconn": "777"}), **size))
+                on_linux=dict(sysctls=pairs(**{"net/core/somaxconn": "777"}), **size))
     for step in *steps, a_stop_ends_the_machine:
         step(m)
 

@@ -81,6 +81,9 @@ static uint32_t verdict(const struct app_limits *l, int number, uint64_t argumen
 static void each_call_gets_its_answer(void **state)
 {
     static const struct app_limits none = {0};
+    const struct app_limits more = {.seccomp = SECCOMP_RETAIN,
+                                    .syscalls = SET("mbind", "@rkt/default-filter"),
+                                    .seccomp_errno = "ENOSYS"};
     const struct app_limits retain = {.seccomp = SECCOMP_RETAIN, .syscalls = SET("read", "clone3")},
                             retain_errno = {.seccomp = SECCOMP_RETAIN,
                                             .syscalls = SET("@docker/default-whitelist"),
@@ -112,6 +115,12 @@ static void each_call_gets_its_answer(void **state)
         uint32_t expected;
     } cases[] = {
         {&none, SYS_read, 0, ALLOW},
+        {&none, SYS_ptrace, 0, ALLOW},
+        {&none, SYS_adjtimex, 0, ALLOW},
+        {&more, SYS_mbind, 0, ALLOW},
+        {&more, SYS_mount, 0, FAIL(EPERM)},
+        {&more, SYS_clone, CLONE_NEWUSER, FAIL(EPERM)},
+        {&more, SYS_io_uring_setup, 0, FAIL(ENOSYS)},
         {&none, SYS_clone, CLONE_VM | CLONE_THREAD, ALLOW},
         {&none, SYS_clone, CLONE_NEWUSER, FAIL(EPERM)},
         {&none, SYS_clone, CLONE_NEWNET | CLONE_VM, FAIL(EPERM)},
