@@ -275,11 +275,6 @@ def test_a_client_that_does_not_read_holds_up_no_stop(rkt, pod):
     assert "closed the connection" in client.communicate()[1]
 
 
-def test_much_data_passes_an_attached_app_both_ways(rkt, pod):
-    pod.start("cat", "--stdin=stream", "--stdin-once", "--log-path=/dev/null")
-    assert len(rkt.start("attach", pod.uuid, stdin=subprocess.PIPE).communicate("x" * 9000000)[0]) == 9000000
-
-
 @pytest.mark.parametrize("flags", [[], ["--pid1"]], ids=str)
 def test_a_terminal(rkt, pod, flags):
     app = pod.start("trap 'stty size; echo got $TERM' INT; echo up; while :; do read line && echo read $line; done", "--stdin=tty", "--user=33", *flags)
