@@ -81,6 +81,8 @@ struct http_transfer_conf {
     int (*on_body)(struct http_transfer *t, struct slice piece, struct err *e);
     void *user;
     struct http_file file; /* It takes the place of body. */
+    /* More headers, which are copied too. In a redirect they count as credentials. */
+    const char *const *secret_headers;
 };
 /* An on_body that appends to the struct buf in `user`. Returns 0, or ERR_LIMIT if that is full. */
 int http_body_to_buf(struct http_transfer *t, struct slice piece, struct err *e);
@@ -200,8 +202,9 @@ int http_authorities_read(const char *dir, struct buf *out, struct err *e);
 struct http_download {
     /* The request; everything is borrowed. */
     const char *url;
-    const char *accept;        /* media types, or NULL */
-    const char *authorization; /* the header's value, "Bearer ...", or NULL */
+    const char *accept;                /* media types, or NULL */
+    const char *authorization;         /* the header's value, "Bearer ...", or NULL */
+    const char *const *secret_headers; /* as in struct http_transfer_conf */
     struct http_aws_key aws;
     const char *if_none_match; /* an ETag: 304 instead of what is known already; or NULL */
     const char *if_range;      /* an ETag or date: resumes at `done` only if it still holds */

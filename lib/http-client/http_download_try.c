@@ -159,6 +159,7 @@ int download_try_start(struct download_job *j, struct http_session *s, struct er
     const struct http_transfer_conf conf = {
         .url = d->url,
         .headers = (const char *const *)lines,
+        .secret_headers = d->secret_headers,
         .aws = d->aws,
         .range_from = j->from,
         .on_body = take_body,

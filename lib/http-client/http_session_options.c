@@ -33,6 +33,10 @@ void transfer_copy_headers(struct http_transfer *t, const char *const *lines)
 {
     for (; lines && *lines; lines++)
         add_header(t, *lines);
+    for (lines = take_ptr(&t->conf.secret_headers); lines && *lines; lines++) {
+        append(&t->headers, *lines);
+        t->has_credentials = true;
+    }
     if (t->conf.aws.id) {
         assert(!sends_body(&t->conf));
         cleanup_free char *hash = xasprintf("x-amz-content-sha256: %s",
