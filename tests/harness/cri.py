@@ -92,7 +92,8 @@ class Cri:
         return (self.rkt.dir / "cri.log").read_text()
 
     def serve(self):
-        argv = self.rkt.argv("cri", f"--listen={self.socket}", f"--cni-conf-dir={self.cni}", "--cgroup-driver=cgroupfs", *self.flags)
+        argv = self.rkt.argv("cri", f"--listen={self.socket}", f"--cni-conf-dir={self.cni}", "--cgroup-driver=cgroupfs",
+                             f"--registry-config-dir={self.rkt.dir}/certs.d", *self.flags)
         with open(self.rkt.dir / "cri.log", "a") as log:
             served = self.log.count("serving")
             self.process = subprocess.Popen(self.host.argv(*argv) if self.host else argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

@@ -252,7 +252,7 @@ class Node(contextlib.ExitStack):
             self.start("runtime", self.containerd, "--config=containerd.toml")
         else:
             self.start("runtime", os.path.abspath(rkt_binary()), f"--dir={self.dir}/data", "cri", f"--listen={self.socket}",
-                       f"--cni-conf-dir={self.dir}/net.d", f"--cni-bin-dir={self.plugins}",
+                       f"--cni-conf-dir={self.dir}/net.d", f"--cni-bin-dir={self.plugins}", f"--registry-config-dir={self.dir}/certs.d",
                        *(f"--registry-mirror={host}=http://{self.registry}" for host in MIRRORED))
         self.cri = Client(self.socket)
         self.callback(self.cri.channel.close)

@@ -16,6 +16,9 @@ static const struct opt cri_opts[] = {
             .help = "the first file there, by name, is the pods' network"),
     OPT_LIST("cni-bin-dir", struct cri_conf, cni_bin_dirs, .arg = "DIR", .def = "/opt/cni/bin",
              .help = "where CNI plugins are looked for before rkt's own and Debian's"),
+    OPT_LIST("registry-config-dir", struct cri_conf, registry_config_dirs, .arg = "DIR",
+             .def = "/etc/containerd/certs.d",
+             .help = "where each pull looks for REGISTRY/hosts.toml"),
     OPT_LIST("registry-mirror", struct cri_conf, registry_mirrors, .arg = "HOST=URL",
              .help = "pull the images of a registry from there first"),
     OPT_ENUM(
@@ -44,6 +47,11 @@ static int run_cri(const struct rkt *r, void *flags, int argc, char **argv, stru
             return err_say(e, ERR_USAGE, "--cni-bin-dir: expected an absolute path");
     if (conf->cni_conf_dir[0] != '/')
         return err_say(e, ERR_USAGE, "--cni-conf-dir: expected an absolute path");
+    for (char **dir = conf->registry_config_dirs; dir && *dir; dir++)
+        if (**dir != '/' || strstr(*dir, ":/"))
+            return err_say(
+                e, ERR_USAGE,
+                "--registry-config-dir: expected one absolute path; repeat the flag for more");
     if (conf->require_trust && r->insecure & INSECURE_IMAGE)
         return err_say(e, ERR_USAGE,
                        "--require-trust and --insecure-options=image exclude each other");

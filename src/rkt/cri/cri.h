@@ -23,6 +23,7 @@ enum cgroup_driver { DRIVER_CGROUPFS, DRIVER_SYSTEMD, DRIVER_AUTO };
 struct cri_conf {
     char *listen, *cni_conf_dir, *metrics_address, *metrics_socket;
     char **cni_bin_dirs;
+    char **registry_config_dirs;
     char **registry_mirrors; /* HOST=URL */
     int cgroup_driver;       /* enum cgroup_driver, as cgroup_driver_choose leaves it */
     bool require_trust;

@@ -6,12 +6,14 @@ dep_cri_pb = declare_dependency(link_with: static_library('cri_pb', cri_pb, c_ar
 
 cri_deps = [dep_cri_pb, dep_io, dep_rkt_change, dep_rkt_engine, dep_rkt_fetch, dep_rkt_prepare, dep_rkt_vm]
 
-cri_deps += [dep_net, dep_pb]
-cri_image_sources = files('image/image_catalog.c', 'image/image_change.c', 'image/image_name.c', 'image/images.c')
+cri_deps += [dep_net, dep_pb, dep_toml]
+cri_image_sources = files('image/hosts_dir.c', 'image/hosts_toml.c',
+  'image/image_catalog.c', 'image/image_change.c', 'image/image_name.c', 'image/images.c')
 unit_tests += [['rkt', 'rkt_cri_images', files('image/test_images.c', 'image/image_catalog.c', 'image/image_name.c'),
   declare_dependency(dependencies: [dep_cri_pb, dep_net, dep_rkt_fetch])]]
 fuzz_targets += [['rkt', 'rkt_cri_image_name', files('image/fuzz_image_name.c', 'image/image_name.c'),
   declare_dependency(dependencies: [dep_cri_pb, dep_net, dep_rkt_fetch])]]
+fuzz_targets += [['rkt', 'rkt_cri_hosts', files('image/fuzz_hosts.c', 'image/hosts_toml.c'), dep_toml]]
 
 fuzz_targets += [['rkt', 'rkt_cri_cdi_spec', files('fuzz_cdi_spec.c', 'cdi_spec.c'), declare_dependency(dependencies: [dep_json, dep_yaml])]]
 

@@ -1,38 +1,83 @@
 #include "rkt/fetch/download.h"
 
 #include "base/clock.h"
+#include "base/file.h"
 #include "rkt/fetch/progress.h"
 
-#define CONNECT_MS 15000
+#define SYSTEM_CA_DIR "/etc/ssl/certs"
+#define CONNECT_MS    15000
 /* A server that sends less than SLOW_BYTES a second for SLOW_S seconds counts as gone. */
 #define SLOW_BYTES 1000
 #define SLOW_S     30
 
 /* The variables are those that curl's and OpenSSL's own programs know. */
-static const char *ca_file(void)
+static const char *ca_variable(void)
 {
     const char *file = getenv("CURL_CA_BUNDLE");
 
-    if (!file || !*file)
-        file = getenv("SSL_CERT_FILE");
+    return file && *file ? "CURL_CA_BUNDLE" : "SSL_CERT_FILE";
+}
+
+static const char *ca_file(void)
+{
+    const char *file = getenv(ca_variable());
+
     return file && *file ? file : NULL;
+}
+
+static int append_ca(struct buf *pem, const char *file, struct err *e)
+{
+    static const char mark[] = "CERTIFICATE-----";
+    const size_t before = pem->n;
+    const int r = file_read(AT_FDCWD, file, pem) ?: buf_append_byte(pem, '\n');
+
+    if (r < 0)
+        return err_set(e, r, "read the CA '%s'", file);
+    if (!memmem(pem->p + before, pem->n - before, mark, strlen(mark)))
+        return err_say(e, ERR_CONFIG, "the CA '%s' has no certificate in PEM format", file);
+    return 0;
+}
+
+static int add_authorities(const char *const *files, struct arena *a,
+                           struct http_session_conf *conf, struct err *e)
+{
+    cleanup_buf struct buf pem = {.max = HTTP_AUTHORITIES_MAX};
+    int r = conf->ca_file ? append_ca(&pem, conf->ca_file, e) : 0;
+
+    for (; r == 0 && *files; files++)
+        r = append_ca(&pem, *files, e);
+    if (r < 0)
+        return r;
+    conf->ca_dir = conf->ca_file ? NULL : SYSTEM_CA_DIR;
+    conf->ca_pem = slice_of(arena_dup(a, pem.p, pem.n), pem.n);
+    return conf->ca_pem.p ? 0 : err_set(e, -ENOMEM, "read the CAs");
 }
 
 int download_open(const struct rkt *r, struct http_session **ret, struct err *e)
 {
-    const bool plain = r->insecure & INSECURE_HTTP, unverified = r->insecure & INSECURE_TLS;
-    const struct http_session_conf conf = {
+    return download_open_with(r, &(struct download_conf){0}, NULL, ret, e);
+}
+
+int download_open_with(const struct rkt *r, const struct download_conf *c, struct arena *a,
+                       struct http_session **ret, struct err *e)
+{
+    const bool plain = r->insecure & INSECURE_HTTP;
+    const bool unverified = c->skip_verify || r->insecure & INSECURE_TLS;
+    struct http_session_conf conf = {
         .redirects = plain ? &http_redirects_download_insecure : &http_redirects_download,
         .https_only = !plain,
         .user_agent = "rkt/" RKT_VERSION,
         .ca_file = unverified ? NULL : ca_file(),
         .skip_verify = unverified,
-        .connect_ms = CONNECT_MS,
+        .client_cert = c->client_cert,
+        .client_key = c->client_key,
+        .connect_ms = c->connect_ms ?: CONNECT_MS,
         .slow_bytes = SLOW_BYTES,
         .slow_s = SLOW_S,
     };
+    const int result = c->ca_files && *c->ca_files ? add_authorities(c->ca_files, a, &conf, e) : 0;
 
-    return http_session_new(&conf, ret, e);
+    return result ?: http_session_new(&conf, ret, e);
 }
 
 int download_allowed(const struct rkt *r, const char *url, struct err *e)
@@ -83,8 +128,6 @@ static int add_advice(const struct http_download *d, int r, struct err *e)
         enum http_failure failure;
         const char *text;
     } advice[] = {
-        {HTTP_FAILURE_TLS_VERIFY,
-         "SSL_CERT_FILE names other authorities; --insecure-options=tls goes without"},
         {HTTP_FAILURE_TLS_HANDSHAKE, "if it speaks no TLS at all: --insecure-options=http"},
         {HTTP_FAILURE_SCHEME,
          "it leads to an address without TLS: --insecure-options=http allows that"},
@@ -94,6 +137,11 @@ static int add_advice(const struct http_download *d, int r, struct err *e)
 
     if (d->bad_status)
         return download_status_error(d, e);
+    if (e && d->failure == HTTP_FAILURE_TLS_VERIFY)
+        return err_say(e, r, "%s (%s names other authorities; --insecure-options=tls goes without)",
+                       e->msg, ca_variable());
+    if (e && d->failure == HTTP_FAILURE_CA_FILE && ca_file())
+        return err_say(e, r, "%s (check the file that %s names)", e->msg, ca_variable());
     for (size_t i = 0; e && i < ARRAY_LEN(advice); i++)
         if (advice[i].failure == d->failure)
             return err_say(e, r, "%s (%s)", e->msg, advice[i].text);

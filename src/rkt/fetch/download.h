@@ -14,6 +14,18 @@
 /* Free the session with http_session_free. Fails as http_session_new does. */
 int download_open(const struct rkt *r, struct http_session **ret, struct err *e);
 
+/* The settings for one server. Each is optional. */
+struct download_conf {
+    const char *const *ca_files; /* They are trusted besides the usual CAs. NULL ends the list. */
+    const char *client_cert, *client_key; /* files */
+    bool skip_verify;
+    unsigned connect_ms;
+};
+/* download_open with such settings. They and the arena have to outlive the session. A file that
+ * cannot be read gives a negated errno, and one without a certificate ERR_CONFIG. */
+int download_open_with(const struct rkt *r, const struct download_conf *c, struct arena *a,
+                       struct http_session **ret, struct err *e);
+
 /* http_download_run, with progress on stderr. A bad status gives download_status_error's result. */
 int download_run(struct http_session *s, struct http_download *d, size_t n, struct err *e);
 /* One small download into out, whose maximum is the limit. */

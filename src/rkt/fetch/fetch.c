@@ -221,7 +221,8 @@ int fetch_from(const struct rkt *r, struct store *s, const struct ref *ref,
 
     arena_init(&f.arena, FETCH_MEMORY_MAX);
     fetcher_recall(&f, ref->text, &known);
-    int result = need_trust(&f, ref, &keys, e) ?: download_open(r, &f.http, e);
+    int result = need_trust(&f, ref, &keys, e)
+                     ?: download_open_with(r, &at->connection, &f.arena, &f.http, e);
     checked.keys = keys.n ? &keys : NULL;
     if (result == 0)
         result = ask_registry(&f, ref, &checked, &known, ret_key, ret_digest, e);

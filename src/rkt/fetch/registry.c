@@ -8,8 +8,13 @@
 
 char *session_url(const struct session *s, const char *kind, const char *reference)
 {
+    const char *query = strchr(reference, '?');
+
+    if (s->at->ns && !(query && strstr(query, "ns=")))
+        return xasprintf("%s/%s/%s/%s%cns=%s", s->at->mirror, s->ref->repository, kind, reference,
+                         query ? '&' : '?', s->at->ns);
     if (s->at->mirror)
-        return xasprintf("%s/v2/%s/%s/%s", s->at->mirror, s->ref->repository, kind, reference);
+        return xasprintf("%s/%s/%s/%s", s->at->mirror, s->ref->repository, kind, reference);
     return xasprintf("%s://%s/v2/%s/%s/%s", s->scheme, s->ref->registry, s->ref->repository, kind,
                      reference);
 }
@@ -40,7 +45,9 @@ int session_ask(struct session *s, const char *kind, const char *reference, cons
         buf_clear(out);
         *t = (struct http_download){.url = url,
                                     .accept = accept,
-                                    .authorization = s->authorization,
+                                    .authorization = s->authorization ?: s->at->authorization,
+                                    .secret_headers = s->at->headers,
+                                    .tries = accept ? s->at->tries : 0,
                                     .any_status = true,
                                     .arena = &s->arena};
         int r = download_get(s->http, t, out, e);
@@ -107,19 +114,19 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
                           struct documents *documents, char *ret_key, char *digest, struct err *e)
 {
     const struct pieces pieces = {s, get_document, session_get_layers};
-    const char *reference = s->ref->digest ? s->ref->digest : s->ref->tag;
+    const char *wanted = s->ref->digest ?: s->at->digest;
     struct docker_source from = source_of(s->ref);
     cleanup_buf struct buf manifest;
     struct http_download t;
 
     buf_init(&manifest, OCI_DOCUMENT_MAX);
-    int r = ask_manifest(s, reference, &manifest, &t, e);
+    int r = ask_manifest(s, wanted ?: s->ref->tag, &manifest, &t, e);
     if (r < 0)
         return r;
-    hash_once(hash_kind_of(s->ref->digest), buf_slice(&manifest), digest);
-    if (s->ref->digest && strcmp(digest, s->ref->digest) != 0)
+    hash_once(hash_kind_of(wanted), buf_slice(&manifest), digest);
+    if (wanted && strcmp(digest, wanted) != 0)
         return err_set(e, ERR_MALFORMED, "%s sent the manifest %s, and not %s that was asked for",
-                       s->server, digest, s->ref->digest);
+                       s->server, digest, wanted);
     r = s->at->keys ? session_check_signature(s, digest, e) : 0;
     if (r < 0)
         return r;
@@ -143,6 +150,32 @@ static int record_signer(struct session *s, struct store *store, const char *key
     return store_update(store, &image, e);
 }
 
+static void session_deinit(struct session *s)
+{
+    session_forget(s);
+    arena_reset_wipe(&s->arena);
+    arena_deinit(&s->arena);
+}
+
+int registry_resolve(const struct rkt *r, const struct registry_endpoint *at, const struct ref *ref,
+                     char ret_digest[static DIGEST_TEXT_MAX], struct err *e)
+{
+    struct session s = {.rkt = r, .ref = ref, .at = at, .server = at->mirror ?: ref->registry};
+    cleanup_buf struct buf manifest = {.max = OCI_DOCUMENT_MAX};
+    struct http_download t;
+
+    arena_init(&s.arena, SESSION_MEMORY_MAX);
+    int result = download_open_with(r, &at->connection, &s.arena, &s.http, e);
+    result = result ?: ask_manifest(&s, ref->tag, &manifest, &t, e);
+    result =
+        result ?: oci_parse(&s.arena, buf_slice(&manifest), t.type, &(struct oci_document){0}, e);
+    if (result == 0)
+        hash_once(HASH_SHA256, buf_slice(&manifest), ret_digest);
+    http_session_free(s.http);
+    session_deinit(&s);
+    return result;
+}
+
 int registry_fetch(const struct rkt *r, struct http_session *h, const struct registry_endpoint *at,
                    struct store *store, const struct ref *ref, struct arena *a,
                    struct documents *documents, char ret_key[static IMAGE_KEY_MAX],
@@ -155,8 +188,6 @@ int registry_fetch(const struct rkt *r, struct http_session *h, const struct reg
     int result = fetch_image_of(&s, store, a, documents, ret_key, ret_digest, e);
     if (result == 0 && s.signer)
         result = record_signer(&s, store, ret_key, e);
-    session_forget(&s);
-    arena_reset_wipe(&s.arena);
-    arena_deinit(&s.arena);
+    session_deinit(&s);
     return result;
 }

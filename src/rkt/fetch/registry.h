@@ -16,10 +16,16 @@
 
 /* Where an image is asked for, and with which credentials. Every member may be NULL. */
 struct registry_endpoint {
-    const char *mirror;        /* "SCHEME://HOST[/PATH]" to ask instead of the image's registry */
-    const struct auth *auth;   /* AUTH_BASIC, or AUTH_OAUTH for a token of the registry itself */
-    const char *refresh_token; /* is exchanged for tokens (OAuth 2, RFC 6749 section 6) */
-    bool is_pull_secret;       /* The credentials are not from auth.d. */
+    const char *mirror; /* The root of an API to ask instead, such as "https://HOST/v2". */
+    const char *ns;     /* The registry that the mirror stands in for. */
+    const char *digest; /* What another endpoint has resolved the image's tag to. */
+    struct download_conf connection;
+    unsigned tries;             /* For a manifest, as in struct http_download. */
+    const char *const *headers; /* "Name: value". They follow no redirect to another server. */
+    const char *authorization;  /* That header's value, until the server asks for another. */
+    const struct auth *auth;    /* AUTH_BASIC, or AUTH_OAUTH for a token of the registry itself */
+    const char *refresh_token;  /* is exchanged for tokens (OAuth 2, RFC 6749 section 6) */
+    bool is_pull_secret;        /* The credentials are not from auth.d. */
     const struct cosign_keys *keys; /* One of them has to have signed the image. */
     /* Narrows --insecure-options=http: whether a token service may be asked at this http URL. */
     bool (*may_be_plain)(const struct registry_endpoint *at, const char *url);
@@ -37,6 +43,9 @@ int registry_fetch(const struct rkt *r, struct http_session *h, const struct reg
                    struct store *s, const struct ref *ref, struct arena *a,
                    struct documents *documents, char ret_key[static IMAGE_KEY_MAX],
                    char ret_digest[static DIGEST_TEXT_MAX], struct err *e);
+/* Asks only for the digest of the index or manifest that ref's tag names. */
+int registry_resolve(const struct rkt *r, const struct registry_endpoint *at, const struct ref *ref,
+                     char ret_digest[static DIGEST_TEXT_MAX], struct err *e);
 /* The image of ref->digest, when all of it is here, by the documents that a fetch has left:
  * layered_find.
  */

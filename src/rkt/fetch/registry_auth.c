@@ -51,7 +51,8 @@ static int ask_with_password(struct session *s, const struct challenge *c, const
     if (!t.url)
         return err_set(e, -ENOMEM, "ask for a token");
     cleanup_free char *basic = s->at->auth ? auth_header(s->at->auth) : NULL;
-    t.authorization = basic;
+    t.authorization = basic ?: s->at->authorization;
+    t.secret_headers = s->at->headers;
     int r = download_get(s->http, &t, answer, e);
     if (basic)
         explicit_bzero(basic, strlen(basic));
@@ -84,6 +85,7 @@ static int ask_with_refresh_token(struct session *s, const struct challenge *c, 
     const struct http_transfer_conf conf = {.method = "POST",
                                             .url = c->realm,
                                             .headers = headers,
+                                            .secret_headers = s->at->headers,
                                             .body = buf_slice(&form),
                                             .on_body = append_body,
                                             .user = answer};
@@ -129,6 +131,9 @@ int session_authorize(struct session *s, const char *header, struct err *e)
                        s->server);
     if (s->at->is_pull_secret && (!s->at->auth || s->authorization))
         return err_set(e, ERR_NOT_TRUSTED, "%s does not accept the pull secret", s->server);
+    if (!s->at->auth && s->at->authorization)
+        return err_set(e, ERR_NOT_TRUSTED,
+                       "%s does not accept the header Authorization of hosts.toml", s->server);
     if (!s->at->auth || s->authorization)
         return err_set(e, ERR_NOT_TRUSTED,
                        s->at->auth ? "%s does not accept the credentials that %s/auth.d has for it"

@@ -79,7 +79,8 @@ static int run_layers(struct session *s, struct download *d, size_t n, bool *ret
             continue;
         snprintf(labels[count], sizeof(*labels), "layer %.19s", d[i].layer->digest);
         t[count] = (struct http_download){.url = session_url(s, "blobs", d[i].layer->digest),
-                                          .authorization = s->authorization,
+                                          .authorization = s->authorization ?: s->at->authorization,
+                                          .secret_headers = s->at->headers,
                                           .label = labels[count],
                                           .size = d[i].layer->size,
                                           .max = d[i].layer->size,

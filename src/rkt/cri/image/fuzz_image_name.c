@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (image_name_parse(text, &name, NULL) == 0 &&
         (image_name_parse(name.full, &again, NULL) < 0 || strcmp(name.full, again.full) != 0))
         abort();
-    if (mirror_parse(text, &mirror, NULL) == 0 && !registry_same(mirror.url, mirror.host))
+    if (mirror_parse(text, &mirror, NULL) == 0 && !registry_same(mirror.url, strchr(text, '=') + 1))
         abort();
     (void)registry_is_loopback(text);
     secret.auth = text;

@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "rkt/cri/image/hosts.h"
 #include "rkt/cri/image/image_catalog.h"
 #include "rkt/cri/image/image_name.h"
 #include "rkt/cri/pods.h"
@@ -29,6 +30,8 @@ static int untag_others(const struct catalog *c, struct store *store, const char
 
 /* ---- pulling ---- */
 
+#define FAILURES_TEXT_MAX (ERR_MSG_MAX - 64) /* The rest is for the words before them. */
+
 struct pull {
     const struct cri *cri;
     struct store *store;
@@ -36,7 +39,11 @@ struct pull {
     const Cri__AuthConfig *secret;
     struct config config;
     struct ref ref;
-    uint64_t begun_ns;                                /* since 1970 */
+    const char *name, *registry; /* as a pod has them, with "docker.io" */
+    struct registry_hosts hosts;
+    struct err failures[HOSTS_MAX]; /* The code is 0 unless that host has failed. */
+    char resolved[DIGEST_TEXT_MAX]; /* The tag's digest, if a host was asked only for that. */
+    uint64_t begun_ns;              /* since 1970 */
     char key[IMAGE_KEY_MAX], digest[DIGEST_TEXT_MAX]; /* the result */
 };
 
@@ -44,24 +51,6 @@ struct pull {
 static bool may_be_plain(const struct registry_endpoint *at, const char *url)
 {
     return registry_is_loopback(url) || (at->mirror && registry_same(at->mirror, url));
-}
-
-/* With mirror NULL, the registry itself is asked. */
-static int pull_from(struct pull *p, const struct mirror *mirror, struct err *e)
-{
-    struct rkt rkt = *p->cri->rkt;
-    struct registry_endpoint at = {
-        .mirror = mirror ? mirror->url : NULL,
-        .auth = registry_find_auth(&p->config, mirror ? mirror->host : p->ref.registry),
-        .may_be_plain = rkt.insecure & INSECURE_HTTP ? NULL : may_be_plain,
-    };
-
-    if (!p->cri->conf->require_trust)
-        rkt.insecure |= INSECURE_IMAGE;
-    if (mirror ? mirror->is_plain : registry_is_loopback(p->ref.registry))
-        rkt.insecure |= INSECURE_HTTP;
-    int r = pull_secret_apply(p->arena, p->secret, p->ref.registry, &at, e);
-    return r < 0 ? r : fetch_from(&rkt, p->store, &p->ref, &at, p->key, p->digest, e);
 }
 
 /* Rendering checks the layers against the configuration, so an image that fails does not stay,
@@ -79,10 +68,11 @@ static int render(struct pull *p, struct image *record, struct err *e)
     return r;
 }
 
-static int pull_and_render(struct pull *p, const struct mirror *mirror, struct err *e)
+static int pull_and_render(struct pull *p, const struct rkt *rkt,
+                           const struct registry_endpoint *at, struct err *e)
 {
     struct image record;
-    int r = pull_from(p, mirror, e);
+    int r = fetch_from(rkt, p->store, &p->ref, at, p->key, p->digest, e);
 
     r = r < 0 ? r : store_find_key(p->store, p->arena, p->key, &record, e);
     if (r == 0 && !record.by_root)
@@ -95,19 +85,110 @@ static int pull_and_render(struct pull *p, const struct mirror *mirror, struct e
     return store_update(p->store, &record, e);
 }
 
-static int try_endpoints(struct pull *p, const char *name, struct err *e)
+static struct slice host_name(const struct pull *p, size_t i)
 {
-    for (char **text = p->cri->conf->registry_mirrors; text && *text; text++) {
-        struct mirror mirror;
-        if (mirror_parse(*text, &mirror, NULL) < 0 ||
-            !registry_same(mirror.registry, p->ref.registry))
-            continue;
-        if (pull_and_render(p, &mirror, e) == 0)
-            return 0;
-        log_warn("cri", "cannot pull from the mirror", LOG_STR("image", name),
-                 LOG_STR("mirror", mirror.url), LOG_STR("error", e->msg));
+    return registry_host_of(p->hosts.v[i].at.mirror ?: p->ref.registry);
+}
+
+/* Whether host i has done what it is asked. One that has failed is not asked again. */
+static bool ask_host(struct pull *p, size_t i, enum host_capability action)
+{
+    cleanup_free char *host = xasprintf("%.*s", (int)host_name(p, i).n, host_name(p, i).p);
+    const bool is_mirror = !registry_same(host, p->registry);
+    struct registry_endpoint at = p->hosts.v[i].at;
+    struct rkt rkt = *p->cri->rkt;
+    struct err e = {0};
+
+    if (!(p->hosts.v[i].capabilities & action) || p->failures[i].code)
+        return false;
+    at.ns = is_mirror ? p->registry : NULL;
+    at.digest = *p->resolved ? p->resolved : NULL;
+    at.auth = registry_find_auth(&p->config, is_mirror ? host : p->ref.registry);
+    at.may_be_plain = rkt.insecure & INSECURE_HTTP ? NULL : may_be_plain;
+    if (!p->cri->conf->require_trust)
+        rkt.insecure |= INSECURE_IMAGE;
+    if (at.mirror ? slice_starts(slice_str(at.mirror), SLICE_LIT("http:"))
+                  : registry_is_loopback(host))
+        rkt.insecure |= INSECURE_HTTP;
+    int r = pull_secret_apply(p->arena, p->secret, p->ref.registry, &at, &e);
+    if (r == 0 && action == HOST_RESOLVE)
+        r = registry_resolve(&rkt, &at, &p->ref, p->resolved, &e);
+    else if (r == 0)
+        r = pull_and_render(p, &rkt, &at, &e);
+    if (r == 0)
+        return true;
+    err_say(&p->failures[i], r, "%s", e.msg);
+    if (at.mirror)
+        log_warn("cri", "cannot pull from the mirror", LOG_STR("image", p->name),
+                 LOG_STR("mirror", at.mirror), LOG_STR("error", e.msg));
+    return false;
+}
+
+/* A host that may not resolve tags is asked for the digest that another has given. */
+static bool ask_hosts(struct pull *p)
+{
+    for (size_t i = 0; i < p->hosts.n; i++) {
+        bool is_ready = p->ref.digest || *p->resolved ||
+                        p->hosts.v[i].capabilities == (HOST_PULL | HOST_RESOLVE);
+        for (size_t k = i; !is_ready && k < p->hosts.n; k++)
+            is_ready = ask_host(p, k, HOST_RESOLVE);
+        if (is_ready && ask_host(p, i, HOST_PULL))
+            return true;
     }
-    int r = pull_and_render(p, NULL, e);
+    return false;
+}
+
+/* Names each host that has failed, with as much of the cause as fits. Returns the last one's code.
+ */
+static int describe_failures(const struct pull *p, struct err *e)
+{
+    int room = FAILURES_TEXT_MAX, left = 0, r = 0;
+
+    if (p->hosts.n == 1 && !p->hosts.v->at.mirror && p->failures->code)
+        return err_say(e, p->failures->code, "%s", p->failures->msg);
+    for (size_t i = 0; i < p->hosts.n; i++) {
+        if (p->failures[i].code) {
+            room -= (int)(host_name(p, i).n + strlen("; [] "));
+            left++;
+        }
+    }
+    for (size_t i = 0; left; i++) {
+        const struct err *f = &p->failures[i];
+        if (!f->code)
+            continue;
+        const int n = (int)strnlen(f->msg, (size_t)(MAX(room, 0) / left--));
+        room -= n;
+        r = err_say(e, f->code, "%s%s[%.*s] %.*s", r ? e->msg : "", r ? "; " : "",
+                    (int)host_name(p, i).n, host_name(p, i).p, n, f->msg);
+    }
+    return r
+               ?: err_say(e, ERR_CONFIG,
+                          "no host in the hosts.toml for %s has the capability \"%s\"", p->registry,
+                          p->ref.digest || *p->resolved ? "pull" : "resolve");
+}
+
+static int list_hosts(struct pull *p, struct err *e)
+{
+    int r = 0;
+
+    for (char **text = p->cri->conf->registry_mirrors; r == 0 && text && *text; text++) {
+        struct registry_host host = {.capabilities = HOST_PULL | HOST_RESOLVE};
+        struct mirror mirror;
+        if (mirror_parse(*text, &mirror, NULL) < 0 || !registry_same(mirror.registry, p->registry))
+            continue;
+        host.at.mirror = (const char *)arena_fmt(p->arena, "%s/v2", mirror.url).p;
+        r = host.at.mirror ? hosts_add(&p->hosts, &host, e) : err_set(e, -ENOMEM, "list mirrors");
+    }
+    return r ?: hosts_load(p->arena, p->cri->conf->registry_config_dirs, p->registry, &p->hosts, e);
+}
+
+static int pull_from_hosts(struct pull *p, struct err *e)
+{
+    p->registry = strcmp(p->ref.registry, DOCKER_HUB) == 0 ? "docker.io" : p->ref.registry;
+    int r = list_hosts(p, e);
+    if (r < 0 || ask_hosts(p))
+        return r;
+    r = describe_failures(p, e);
     /* kubelet shows these words as the reason why the pod waits. */
     if (r == REGISTRY_NOT_SIGNED)
         return err_wrap(e, r, "SignatureValidationFailed");
@@ -118,14 +199,14 @@ int image_pull(const struct cri *cri, struct store *store, struct arena *a, cons
                const Cri__AuthConfig *secret, const char **ret_id, struct err *e)
 {
     cleanup_free char *url = xasprintf("docker://%s", name);
-    struct pull p = {.cri = cri, .store = store, .arena = a, .secret = secret};
+    struct pull p = {.cri = cri, .store = store, .arena = a, .secret = secret, .name = name};
     struct catalog c;
 
     p.begun_ns = clock_wall_ns(&clock_system);
     int r = config_load(cri->rkt, CONFIG_AUTH, &p.config, e);
 
     r = r < 0 ? r : ref_parse(a, url, false, &p.ref, e);
-    r = r < 0 ? r : try_endpoints(&p, name, e);
+    r = r < 0 ? r : pull_from_hosts(&p, e);
     config_free(&p.config);
     r = r < 0 ? r : catalog_read(&c, store, a, NULL, e);
     if (r < 0)

@@ -30,8 +30,7 @@ int image_name_parse(const char *text, struct image_name *ret, struct err *e)
                            "with NAME in lower case");
 }
 
-/* HOST[:PORT], with one name for all of Docker's own. */
-static struct slice host_of(const char *address)
+struct slice registry_host_of(const char *address)
 {
     const char *scheme_end = strstr(address, "://"), *p = scheme_end ? scheme_end + 3 : address;
     const struct slice host = slice_of(p, strcspn(p, "/?#"));
@@ -41,16 +40,26 @@ static struct slice host_of(const char *address)
     return host;
 }
 
+static struct slice without_https_port(struct slice host)
+{
+    const struct slice port = SLICE_LIT(":443");
+
+    if (host.n > port.n && slice_eq(slice_skip(host, host.n - port.n), port))
+        host.n -= port.n;
+    return host;
+}
+
 bool registry_same(const char *a, const char *b)
 {
-    const struct slice x = host_of(a), y = host_of(b);
+    const struct slice x = without_https_port(registry_host_of(a)),
+                       y = without_https_port(registry_host_of(b));
 
     return x.n == y.n && strncasecmp((const char *)x.p, (const char *)y.p, x.n) == 0;
 }
 
 bool registry_is_loopback(const char *address)
 {
-    const struct slice host = host_of(address);
+    const struct slice host = registry_host_of(address);
     const char *p = (const char *)host.p;
     const bool bracket = *p == '[';
     const struct slice name = slice_of(p + bracket, strcspn(p + bracket, bracket ? "]" : ":/?#"));
@@ -65,16 +74,16 @@ int mirror_parse(const char *text, struct mirror *ret, struct err *e)
 {
     const size_t n = strcspn(text, "=/");
     const char *url = text[n] == '=' ? text + n + 1 : "";
-    const struct slice host = host_of(url);
+    const struct slice host = registry_host_of(url);
     size_t length = strlen(url);
 
-    ret->is_plain = strncmp(url, "http://", strlen("http://")) == 0;
+    const bool is_plain = strncmp(url, "http://", strlen("http://")) == 0;
     if (strchr(text, '@'))
         return err_say(e, ERR_CONFIG,
                        "--registry-mirror: credentials belong in auth.d, not in the URL");
     if (!n || n >= IMAGE_HOST_MAX || !host.n || host.n >= IMAGE_HOST_MAX ||
         length >= sizeof(ret->url) || strpbrk(text, "?#* ") ||
-        (!ret->is_plain && strncmp(url, "https://", strlen("https://")) != 0))
+        (!is_plain && strncmp(url, "https://", strlen("https://")) != 0))
         return err_say(e, ERR_CONFIG,
                        "--registry-mirror: expected HOST=URL, such as "
                        "docker.io=https://mirror.example.com, not '%.200s'",
@@ -82,7 +91,6 @@ int mirror_parse(const char *text, struct mirror *ret, struct err *e)
     while (url[length - 1] == '/')
         length--;
     snprintf(ret->registry, sizeof(ret->registry), "%.*s", (int)n, text);
-    snprintf(ret->host, sizeof(ret->host), "%.*s", (int)host.n, (const char *)host.p);
     snprintf(ret->url, sizeof(ret->url), "%.*s", (int)length, url);
     return 0;
 }
@@ -107,9 +115,8 @@ int pull_secret_apply(struct arena *a, const Cri__AuthConfig *secret, const char
 {
     struct auth auth = {0};
 
-    if (!secret ||
-        (*secret->server_address ? !registry_same(secret->server_address, at->mirror ?: registry)
-                                 : at->mirror != NULL))
+    if (!secret || !registry_same(*secret->server_address ? secret->server_address : registry,
+                                  at->mirror ?: registry))
         return 0;
     for (const char *c = secret->registry_token; *c; c++)
         if (*c <= ' ' || *c > '~') /* A line end would begin another header. */

@@ -19,6 +19,8 @@ struct image_name {
 /* Returns 0 or -EINVAL. */
 int image_name_parse(const char *text, struct image_name *ret, struct err *e);
 
+/* The HOST[:PORT] of a URL or of itself, with one name for all of Docker's own. */
+struct slice registry_host_of(const char *address);
 /* Whether two names, each a URL or HOST[:PORT], are those of one registry. */
 bool registry_same(const char *a, const char *b);
 /* Whether a URL or HOST[:PORT] names this machine's loopback interface. */
@@ -26,9 +28,7 @@ bool registry_is_loopback(const char *address);
 
 struct mirror {
     char registry[IMAGE_HOST_MAX];
-    char host[IMAGE_HOST_MAX]; /* of the URL, with its port */
-    char url[IMAGE_NAME_MAX];  /* without a slash at the end */
-    bool is_plain;             /* The URL says http. */
+    char url[IMAGE_NAME_MAX]; /* without a slash at the end */
 };
 /* Reads HOST=URL. Returns 0 or ERR_CONFIG. */
 int mirror_parse(const char *text, struct mirror *ret, struct err *e);

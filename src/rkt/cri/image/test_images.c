@@ -72,11 +72,9 @@ static void mirrors_are_read(void **state)
     struct err e;
 
     assert_int_equal(mirror_parse("docker.io=http://m:1/cache/", &m, NULL), 0);
-    assert_true(m.is_plain && registry_same(m.registry, DOCKER_HUB));
-    same(m.host, "m:1");
+    assert_true(registry_same(m.registry, DOCKER_HUB));
     same(m.url, "http://m:1/cache");
     assert_int_equal(mirror_parse("a:1=https://m", &m, NULL), 0);
-    assert_false(m.is_plain);
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
         assert_int_equal(mirror_parse(bad[i], &m, &e), ERR_CONFIG);
         assert_null(strstr(e.msg, "hunter2"));
@@ -89,10 +87,16 @@ static void secrets_go_to_their_server_only(void **state)
         const char *server, *mirror;
         bool sent;
     } cases[] = {
-        {"", NULL, true},           {"https://index.docker.io/v1/", NULL, true},
-        {"quay.io", NULL, false},   {DOCKER_HUB ":1", NULL, false},
-        {"", "https://m/x", false}, {"docker.io", "https://m/x", false},
-        {"m", "https://m/x", true}, {"m", NULL, false},
+        {"", NULL, true},
+        {"https://index.docker.io/v1/", NULL, true},
+        {"quay.io", NULL, false},
+        {DOCKER_HUB ":1", NULL, false},
+        {"", "https://m/x", false},
+        {"docker.io", "https://m/x", false},
+        {"m", "https://m/x", true},
+        {"m", NULL, false},
+        {"", "https://" DOCKER_HUB ":443/v2", true},
+        {"", "https://" DOCKER_HUB ".m/v2", false},
     };
     Cri__AuthConfig secret = CRI__AUTH_CONFIG__INIT;
 
