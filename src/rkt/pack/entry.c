@@ -24,6 +24,8 @@ static bool xattr_wanted(const struct unpacking *u, const char *name)
 {
     if (strcmp(name, "security.capability") == 0)
         return u->how->keep_owner;
+    if (xattr_is_acl(name))
+        return u->how->keep_owner && is_layer(u);
     return strncmp(name, "user.", 5) == 0 && strncmp(name, "user.overlay.", 13) != 0;
 }
 
@@ -38,7 +40,8 @@ int entry_set_xattrs(const struct unpacking *u, struct archive_entry *entry, int
     while (libarchive()->entry_xattr_next(entry, &name, &value, &n) == ARCHIVE_OK) {
         if (!name || !xattr_wanted(u, name) || fsetxattr(fd, name, value, n, 0) == 0)
             continue;
-        if (errno != EOPNOTSUPP || name[0] == 's') /* not every file system has user.* */
+        /* Not every file system has user.* and ACLs. */
+        if (errno != EOPNOTSUPP || strcmp(name, "security.capability") == 0)
             return -errno;
     }
     return 0;
@@ -51,13 +54,11 @@ int entry_set_owner(const struct unpacking *u, int fd, uid_t uid, gid_t gid, mod
 
     if (fstat(fd, &st) < 0)
         return -errno;
-    if (keep && (st.st_uid != uid || st.st_gid != gid)) {
-        if (fchown(fd, uid, gid) < 0)
-            return -errno;
-        st.st_mode = 0; /* it may have lost its setuid bit: set it in any case */
-    }
+    const bool chowns = keep && (st.st_uid != uid || st.st_gid != gid); /* That clears setuid. */
+    if (chowns && fchown(fd, uid, gid) < 0)
+        return -errno;
     mode &= keep ? 07777 : 0777;
-    return (st.st_mode & 07777) != mode && fchmod(fd, mode) < 0 ? -errno : 0;
+    return (chowns || (st.st_mode & 07777) != mode) && fchmod(fd, mode) < 0 ? -errno : 0;
 }
 
 static int set_looks(const struct unpacking *u, struct archive_entry *entry, int fd)
@@ -67,23 +68,38 @@ static int set_looks(const struct unpacking *u, struct archive_entry *entry, int
                             (gid_t)libarchive()->entry_gid(entry), libarchive()->entry_perm(entry));
 
     r = r < 0 ? r : entry_set_xattrs(u, entry, fd); /* after chown, which takes capabilities away */
+    if (r == 0 && u->how->keep_owner && libarchive()->entry_xattr_count(entry) &&
+        fchmod(fd, libarchive()->entry_perm(entry) & 07777) < 0) /* An ACL has changed the mode. */
+        return -errno;
     return r < 0 ? r : futimens(fd, times) < 0 ? -errno : 0;
 }
 
 /* The same of what cannot be opened. */
 static int set_looks_at(const struct unpacking *u, struct archive_entry *entry, int dir,
-                        const char *name)
+                        const char *name, bool is_link)
 {
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, entry_mtime(entry)};
-    bool is_link = libarchive()->entry_filetype(entry) == AE_IFLNK;
+    const mode_t mask = u->how->keep_owner && is_layer(u) ? 07777 : 0777;
 
     if (u->how->keep_owner &&
         fchownat(dir, name, (uid_t)libarchive()->entry_uid(entry),
                  (gid_t)libarchive()->entry_gid(entry), AT_SYMLINK_NOFOLLOW) < 0)
         return -errno;
-    if (!is_link && fchmodat(dir, name, libarchive()->entry_perm(entry) & 0777, 0) < 0)
+    if (!is_link && fchmodat(dir, name, libarchive()->entry_perm(entry) & mask, 0) < 0)
         return -errno;
     return utimensat(dir, name, times, AT_SYMLINK_NOFOLLOW) < 0 ? -errno : 0;
+}
+
+int entry_update(const struct unpacking *u, struct archive_entry *entry, int dir, const char *name)
+{
+    struct stat st;
+
+    if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
+        return -errno;
+    if (!S_ISREG(st.st_mode) || !u->how->keep_owner) /* Only root can open a file of any mode. */
+        return set_looks_at(u, entry, dir, name, S_ISLNK(st.st_mode));
+    cleanup_close int fd = openat(dir, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    return fd < 0 ? -errno : set_looks(u, entry, fd);
 }
 
 /* ---- kinds ---- */
@@ -162,7 +178,7 @@ static int make_symlink(struct unpacking *u, struct archive_entry *entry, int di
 
     if (!target || !*target)
         return err_say(e, -EBADMSG, "a link to nothing");
-    return symlinkat(target, dir, name) < 0 ? -errno : set_looks_at(u, entry, dir, name);
+    return symlinkat(target, dir, name) < 0 ? -errno : set_looks_at(u, entry, dir, name, true);
 }
 
 /* Device nodes an image may bring: what every /dev has. */
@@ -185,13 +201,14 @@ static int make_device(struct unpacking *u, struct archive_entry *entry, int dir
     if (!device_wanted(u, entry))
         return 0;
     dev_t dev = makedev(libarchive()->entry_rdevmajor(entry), libarchive()->entry_rdevminor(entry));
-    return mknodat(dir, name, S_IFCHR | 0600, dev) < 0 ? -errno : set_looks_at(u, entry, dir, name);
+    return mknodat(dir, name, S_IFCHR | 0600, dev) < 0 ? -errno
+                                                       : set_looks_at(u, entry, dir, name, false);
 }
 
 static int make_fifo(struct unpacking *u, struct archive_entry *entry, int dir, const char *name,
                      struct err *e)
 {
-    return mkfifoat(dir, name, 0600) < 0 ? -errno : set_looks_at(u, entry, dir, name);
+    return mkfifoat(dir, name, 0600) < 0 ? -errno : set_looks_at(u, entry, dir, name, false);
 }
 
 static int make_nothing(struct unpacking *u, struct archive_entry *entry, int dir, const char *name,
@@ -217,6 +234,13 @@ static make_fn *maker_of(struct archive_entry *entry)
         if (makers[i].type == libarchive()->entry_filetype(entry))
             return makers[i].make;
     return make_nothing;
+}
+
+bool entry_is_left_out(const struct unpacking *u, struct archive_entry *entry)
+{
+    make_fn *make = maker_of(entry);
+
+    return make == make_nothing || (make == make_device && !device_wanted(u, entry));
 }
 
 int entry_make(struct unpacking *u, struct archive_entry *entry, const char *path, struct err *e)

@@ -15,6 +15,7 @@ struct late {
     struct late *next;
     const char *path;
     struct timespec mtime;
+    ino_t inode; /* Later entries may have put another directory at that path. */
     uid_t uid;
     gid_t gid;
     mode_t mode;
@@ -27,12 +28,22 @@ struct unpacking {
     struct arena late_memory;
     struct late *late, **late_end;
     struct map keep, keep_upper; /* the whitelists, by clean path */
+    struct map devices; /* Paths that are left out or whiteouts, as hard links to them will be. */
     uint64_t entries, bytes;
 };
+
+static inline bool is_layer(const struct unpacking *u)
+{
+    return u->how->form != UNPACK_ACI;
+}
 
 /* Makes the entry, no folder, under that clean path (not ""), in place of what is there. 0;
  * -EBADMSG with e set; or another negated errno without. */
 int entry_make(struct unpacking *u, struct archive_entry *entry, const char *path, struct err *e);
+/* Whether the entry is a device or socket that an image may not bring. */
+bool entry_is_left_out(const struct unpacking *u, struct archive_entry *entry);
+/* Gives the attributes of a hard link's entry to its file. Returns 0 or a negated errno. */
+int entry_update(const struct unpacking *u, struct archive_entry *entry, int dir, const char *name);
 /* Removes what is there, a folder with all it holds. */
 int entry_clear(int dir, const char *name);
 

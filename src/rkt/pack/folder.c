@@ -10,7 +10,7 @@ int folder_make_opaque(int fd)
     return fsetxattr(fd, "trusted.overlay.opaque", "y", 1, 0) < 0 ? -errno : 0;
 }
 
-static int note(struct unpacking *u, struct archive_entry *entry, const char *path)
+static int note(struct unpacking *u, struct archive_entry *entry, const char *path, ino_t inode)
 {
     struct late *l = arena_alloc(&u->late_memory, sizeof(*l));
     const char *copy = arena_dup(&u->late_memory, path, strlen(path));
@@ -19,6 +19,7 @@ static int note(struct unpacking *u, struct archive_entry *entry, const char *pa
         return -ENOMEM;
     *l = (struct late){
         .path = copy,
+        .inode = inode,
         .mtime = entry_mtime(entry),
         .uid = (uid_t)libarchive()->entry_uid(entry),
         .gid = (gid_t)libarchive()->entry_gid(entry),
@@ -60,12 +61,14 @@ static int make(struct unpacking *u, const char *path)
 int folder_make(struct unpacking *u, struct archive_entry *entry, const char *path)
 {
     int r = *path ? make(u, path) : 0;
+    cleanup_close int fd = r < 0 ? r : open_beneath(u->place.root, path, O_RDONLY | O_DIRECTORY);
+    struct stat st;
 
-    if (r == 0 && libarchive()->entry_xattr_count(entry)) {
-        cleanup_close int fd = open_beneath(u->place.root, path, O_RDONLY | O_DIRECTORY);
-        r = fd < 0 ? fd : entry_set_xattrs(u, entry, fd);
-    }
-    return r < 0 ? r : note(u, entry, path);
+    if (fd < 0)
+        return fd;
+    if (fstat(fd, &st) < 0)
+        return -errno;
+    return entry_set_xattrs(u, entry, fd) ?: note(u, entry, path, st.st_ino);
 }
 
 static int finish(struct unpacking *u, const struct late *l)
@@ -73,11 +76,16 @@ static int finish(struct unpacking *u, const struct late *l)
     struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, l->mtime};
     cleanup_close int fd =
         open_beneath(u->place.root, l->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW);
+    struct stat st;
 
     if (fd == -ENOENT || fd == -ENOTDIR || fd == -ELOOP) /* replaced by a later entry */
         return 0;
     if (fd < 0)
         return fd;
+    if (fstat(fd, &st) < 0)
+        return -errno;
+    if (st.st_ino != l->inode)
+        return 0;
     int r = entry_set_owner(u, fd, l->uid, l->gid, l->mode);
     return r < 0 ? r : futimens(fd, times) < 0 ? -errno : 0;
 }

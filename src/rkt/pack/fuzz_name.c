@@ -11,7 +11,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char clean[PATH_MAX], again[PATH_MAX];
     unsigned depth = 0;
 
-    if (name_clean(name, clean, NULL) < 0)
+    if (name_resolve(name, clean, NULL) < 0)
         return 0;
     if (strlen(clean) >= PATH_MAX || *clean == '/' || strstr(clean, "//"))
         abort();

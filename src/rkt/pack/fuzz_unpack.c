@@ -64,7 +64,7 @@ static void check_outside(void)
         entries++;
     closedir(d);
     if (entries != 4 || fstat(fd, &st) < 0 || st.st_nlink != 1 || st.st_size != 6 ||
-        read(fd, text, 6) != 6 || strcmp(text, "secret") != 0)
+        st.st_uid != geteuid() || read(fd, text, 6) != 6 || strcmp(text, "secret") != 0)
         abort();
 }
 

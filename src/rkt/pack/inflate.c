@@ -31,13 +31,13 @@ bool inflate_needed(struct slice begin)
         {(const uint8_t *)"BZh", 3},              /* bzip2 */
         {(const uint8_t *)"\xfd\x37zXZ", 5},      /* xz */
         {(const uint8_t *)"\x28\xb5\x2f\xfd", 4}, /* zstd */
-        {(const uint8_t *)"\x50\x2a\x4d\x18", 4}, /* zstd, a frame to be skipped first */
     };
 
     for (size_t i = 0; i < ARRAY_LEN(magics); i++)
         if (slice_starts(begin, magics[i]))
             return true;
-    return false;
+    /* zstd may begin with one of 16 kinds of frames that are skipped (RFC 8878, 3.1.2). */
+    return begin.n >= 4 && get_le32(begin.p) >> 4 == 0x184d2a5;
 }
 
 static ssize_t read_from(struct archive *a, void *ctx, const void **ret_p)

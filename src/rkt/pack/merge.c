@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "rkt/pack/name.h"
+#include "rkt/pack/place.h"
 
 #define XATTR_NAMES_MAX 4096
 #define XATTR_MAX       (64 << 10) /* the kernel's */
@@ -53,6 +54,19 @@ static int take_whiteout(const struct merge *m, const char *name)
     return r < 0 ? r : file_remove_all(m->from, name);
 }
 
+/* overlayfs shows only those of the topmost directory. */
+static int remove_xattrs(int fd)
+{
+    char names[XATTR_NAMES_MAX];
+    const ssize_t n = flistxattr(fd, names, sizeof(names));
+
+    for (char *name = names; n > 0 && name < names + n; name += strlen(name) + 1)
+        if ((xattr_is_acl(name) || slice_starts(slice_str(name), SLICE_LIT("user."))) &&
+            fremovexattr(fd, name) < 0)
+            return -errno;
+    return n < 0 && errno != EOPNOTSUPP ? -errno : 0;
+}
+
 static int copy_xattrs(int to, int from)
 {
     char names[XATTR_NAMES_MAX];
@@ -78,7 +92,7 @@ int merge_attributes(int to, int from, const struct stat *st)
     if ((st->st_uid != old.st_uid || st->st_gid != old.st_gid) &&
         fchown(to, st->st_uid, st->st_gid) < 0)
         return -errno;
-    int r = copy_xattrs(to, from);
+    int r = remove_xattrs(to) ?: copy_xattrs(to, from);
     if (r < 0 || fchmod(to, st->st_mode & 07777) < 0)
         return r < 0 ? r : -errno;
     return futimens(to, (struct timespec[]){st->st_atim, st->st_mtim}) < 0 ? -errno : 0;

@@ -16,7 +16,7 @@ static struct slice next_part(const char **p)
     return part;
 }
 
-int name_clean(const char *name, char out[static PATH_MAX], struct err *e)
+static int clean(const char *name, bool may_climb, char out[static PATH_MAX], struct err *e)
 {
     size_t n = 0;
     unsigned depth = 0;
@@ -28,6 +28,12 @@ int name_clean(const char *name, char out[static PATH_MAX], struct err *e)
         struct slice part = next_part(&p);
         if (part.n == 0 || slice_eq_str(part, "."))
             continue;
+        if (slice_eq_str(part, "..") && may_climb) {
+            depth -= depth > 0;
+            n = (size_t)((strrchr(out, '/') ?: out) - out);
+            out[n] = 0;
+            continue;
+        }
         if (slice_eq_str(part, ".."))
             return err_say(e, -EBADMSG, "'%.200s': '..' may not stand in a name", name);
         if (n + part.n + 2 > PATH_MAX || ++depth > UNPACK_DEPTH_MAX)
@@ -40,6 +46,16 @@ int name_clean(const char *name, char out[static PATH_MAX], struct err *e)
         out[n] = 0;
     }
     return 0;
+}
+
+int name_clean(const char *name, char out[static PATH_MAX], struct err *e)
+{
+    return clean(name, false, out, e);
+}
+
+int name_resolve(const char *name, char out[static PATH_MAX], struct err *e)
+{
+    return clean(name, true, out, e);
 }
 
 int name_whiteout(const char *name, const char **ret_name)

@@ -11,6 +11,9 @@
 /* Without '/' at its ends, '.' and doubled '/'. "" is the folder itself. -EBADMSG with the reason:
  * a '..', longer than PATH_MAX, deeper than UNPACK_DEPTH_MAX, or no name at all. */
 int name_clean(const char *name, char out[static PATH_MAX], struct err *e);
+/* The same for a layer, in which '..' takes back the part before it, and does nothing at the top.
+ */
+int name_resolve(const char *name, char out[static PATH_MAX], struct err *e);
 
 /* What a layer says by a name. */
 enum whiteout {

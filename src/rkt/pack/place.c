@@ -4,11 +4,23 @@
 #include <linux/openat2.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/xattr.h>
 
 #include "rkt/pack/entry.h"
+#include "rkt/pack/name.h"
 
-void place_init(struct place *p, int root)
+#define LINKS_MAX   40 /* The kernel follows as many in one path. */
+#define ACL_ACCESS  "system.posix_acl_access"
+#define ACL_DEFAULT "system.posix_acl_default"
+
+bool xattr_is_acl(const char *name)
 {
+    return strcmp(name, ACL_ACCESS) == 0 || strcmp(name, ACL_DEFAULT) == 0;
+}
+
+void place_init(struct place *p, int root, bool makes_targets)
+{
+    p->makes_targets = makes_targets;
     p->root = root;
     p->fd = -1;
     p->path[0] = 0;
@@ -38,7 +50,8 @@ int open_beneath(int root, const char *path, int flags)
     return fd < 0 ? -errno : (int)fd;
 }
 
-/* Makes and opens a directory for which the archive has no entry. The umask does not count. */
+/* Makes and opens a directory for which the archive has no entry. Neither the umask nor a default
+ * ACL counts. */
 static int make_implied(int dir, const char *name)
 {
     struct stat st;
@@ -47,6 +60,10 @@ static int make_implied(int dir, const char *name)
         return -errno;
     cleanup_close int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st) < 0 || fchmod(fd, 0755 | (st.st_mode & S_ISGID)) < 0)
+        return -errno;
+    if (fgetxattr(fd, ACL_DEFAULT, NULL, 0) > 0 &&
+        (fremovexattr(fd, ACL_DEFAULT) < 0 ||
+         (fremovexattr(fd, ACL_ACCESS) < 0 && errno != ENODATA) || fchmod(fd, 0755) < 0))
         return -errno;
     return take_fd(&fd);
 }
@@ -64,24 +81,52 @@ static int replace_whiteout(int dir, const char *name)
     return fd < 0 ? fd : folder_make_opaque(fd) ?: take_fd(&fd);
 }
 
-/* Opens a folder, after making those above it that are missing. */
-static int open_or_make(int root, const char *path)
+static bool is_too_deep(const char *path)
 {
-    char parent[PATH_MAX];
-    int fd = open_beneath(root, path, O_RDONLY | O_DIRECTORY);
-    const char *slash = strrchr(path, '/');
+    char clean[PATH_MAX];
 
-    if (!*path || (fd != -ENOENT && fd != -ENOTDIR))
+    return name_resolve(path, clean, NULL) < 0;
+}
+
+static int open_or_make(int root, const char *path, unsigned *links);
+
+/* Makes the directory that a link names. The link lies in dir, whose path is parent. links counts
+ * those that were followed, and is NULL if none may be. */
+static int make_target(int root, const char *parent, int dir, const char *name, unsigned *links)
+{
+    char target[PATH_MAX] = "";
+
+    if (readlinkat(dir, name, target, sizeof target - 1) < 0)
+        return errno == EINVAL ? replace_whiteout(dir, name) : -errno;
+    if (!links)
+        return -ENOENT;
+    if (++*links > LINKS_MAX)
+        return -ELOOP;
+    cleanup_free char *path = xasprintf("%s/%s", *target == '/' ? "" : parent, target);
+    return open_or_make(root, path, links);
+}
+
+/* Opens a directory, after making those on the way that are missing. Each step is resolved from the
+ * root, so that no ".." of a link's target can leave it. */
+static int open_or_make(int root, const char *path, unsigned *links)
+{
+    int fd = open_beneath(root, path, O_RDONLY | O_DIRECTORY);
+
+    if (fd != -ENOENT && fd != -ENOTDIR)
         return fd;
-    snprintf(parent, sizeof(parent), "%.*s", slash ? (int)(slash - path) : 0, path);
-    cleanup_close int up = open_or_make(root, parent);
-    if (up < 0)
-        return up;
-    const char *name = slash ? slash + 1 : path;
-    const int made = make_implied(up, name);
-    if (made != -EEXIST)
-        return made;
-    return fd == -ENOTDIR ? replace_whiteout(up, name) : -ENOENT; /* a link to nowhere */
+    fd = open_beneath(root, "", O_RDONLY | O_DIRECTORY);
+    for (size_t at = 0, end; fd >= 0 && path[at]; at = end + (path[end] == '/')) {
+        end = at + strcspn(path + at, "/");
+        cleanup_free char *parent = xasprintf("%.*s", (int)at, path);
+        cleanup_free char *step = xasprintf("%.*s", (int)end, path);
+        cleanup_close int dir = fd;
+        fd = open_beneath(root, step, O_RDONLY | O_DIRECTORY);
+        if (fd == -ENOENT || fd == -ENOTDIR)
+            fd = is_too_deep(step) ? -ENAMETOOLONG : make_implied(dir, step + at);
+        if (fd == -EEXIST)
+            fd = make_target(root, parent, dir, step + at, links);
+    }
+    return fd;
 }
 
 /* Splits a path: its parent to out, its last part returned. */
@@ -101,7 +146,7 @@ int place_of(struct place *p, const char *path, const char **ret_name)
     if (p->fd >= 0 && strcmp(parent, p->path) == 0)
         return p->fd;
     place_forget(p);
-    p->fd = open_or_make(p->root, parent);
+    p->fd = open_or_make(p->root, parent, p->makes_targets ? &(unsigned){0} : NULL);
     memcpy(p->path, parent, sizeof(parent));
     return p->fd;
 }

@@ -105,11 +105,10 @@ static void files_keep_all_they_have(void **state)
 {
     need_root();
     good(take(
-        (const struct test_entry[]){{"./", AE_IFDIR, .mode = 0700},
-                                    {"bin", AE_IFDIR, .mode = 01777, .uid = 7, .gid = 8},
+        (const struct test_entry[]){{"bin", AE_IFDIR, .mode = 01777, .uid = 7, .gid = 8},
                                     {"bin/su", .text = "x", .mode = 04755, .uid = 1, .gid = 2},
                                     {"bin/sh", AE_IFLNK, "su", .uid = 3},
-                                    {"bin/hard", -1, "bin/su"},
+                                    {"bin/hard", -1, "bin/su", .mode = 04755, .uid = 1, .gid = 2},
                                     {"pipe", AE_IFIFO, .mode = 0622},
                                     {"noted", .text = "y", .xattr = "user.note", .value = "hi"},
                                     {0}},
@@ -124,7 +123,6 @@ static void files_keep_all_they_have(void **state)
     assert_int_equal(look("bin").st_mtime, 1000000000);
     assert_int_equal(look("bin/sh").st_uid, 3);
     assert_int_equal(look("pipe").st_mode, S_IFIFO | 0622);
-    assert_int_equal(look(".").st_mode, S_IFDIR | 0700);
     cleanup_close int fd = openat(in, "noted", O_RDONLY);
     assert_true(fgetxattr(fd, "user.note", value, sizeof(value)) == 2 || errno == ENOTSUP);
 }
@@ -270,24 +268,25 @@ static void links_end_inside(void **state)
                                           {0}},
               UNPACK_PLAIN));
     expect_text("usr/lib/so", "through a link");
-    static const char *const through[] = {"abs/secret", "rel/secret", "deep/rel/secret",
-                                          "proc/secret"};
+    static const char *const through[] = {"abs/secret", "rel/secret", "deep/rel/secret"};
+    assert_int_equal(take((const struct test_entry[]){{"proc/secret"}, {0}}, UNPACK_PLAIN), -ELOOP);
     for (size_t i = 0; i < ARRAY_LEN(through); i++)
-        assert_true(take((const struct test_entry[]){{through[i], .text = "taken"}, {0}},
-                         UNPACK_PLAIN) < 0);
+        good(take((const struct test_entry[]){{through[i], .text = "taken"}, {0}}, UNPACK_PLAIN));
+    expect_text("out/secret", "taken");
+    expect_text("tmp/secret", "taken");
 }
 
-static void a_folder_that_becomes_a_link_leads_nowhere(void **state)
+static void a_folder_that_becomes_a_link_leads_inside(void **state)
 {
     char up[128];
 
     snprintf(up, sizeof(up), "%s/out", top);
-    assert_true(take((const struct test_entry[]){{"a", AE_IFDIR},
-                                                 {"a/b", .text = "b"},
-                                                 {"a", AE_IFLNK, up},
-                                                 {"a/secret", .text = "taken"},
-                                                 {0}},
-                     UNPACK_PLAIN) < 0);
+    good(take((const struct test_entry[]){{"a", AE_IFDIR},
+                                          {"a/b", .text = "b"},
+                                          {"a", AE_IFLNK, up},
+                                          {"a/secret", .text = "taken"},
+                                          {0}},
+              UNPACK_PLAIN));
     assert_int_equal(S_IFLNK, look("a").st_mode & S_IFMT);
     /* The link itself is written over, not what it names. */
     good(take(
@@ -296,20 +295,27 @@ static void a_folder_that_becomes_a_link_leads_nowhere(void **state)
     expect_text("s", "taken");
 }
 
-static void names_that_climb_are_refused(void **state)
+static void names_that_climb_stay_inside(void **state)
 {
-    static const struct test_entry bad[][3] = {
+    static const struct test_entry climbing[][2] = {
         {{"../out/secret", .text = "x"}},
         {{"a/../../out/secret", .text = "x"}},
         {{"..", AE_IFDIR}},
+        {{"rootfs", .text = "the root as a file"}},
+    };
+    static const struct test_entry bad[][3] = {
         {{"hard", -1, "../out/secret"}},
         {{"hard", -1, "nothing"}},
         {{"l", AE_IFLNK, "../out"}, {"hard", -1, "l/secret"}},
-        {{"/", .text = "the root as a file"}},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(bad); i++)
         assert_int_equal(take(bad[i], UNPACK_PLAIN), -EBADMSG);
+    for (size_t i = 0; i < ARRAY_LEN(climbing); i++) {
+        assert_int_equal(take(climbing[i], UNPACK_ACI), -EBADMSG);
+        good(take(climbing[i], UNPACK_PLAIN));
+    }
+    expect_text("out/secret", "x");
     good(take((const struct test_entry[]){{"/etc/x", .text = "absolute"}, {0}}, UNPACK_PLAIN));
     expect_text("etc/x", "absolute");
 }
@@ -494,8 +500,8 @@ int main(void)
         T(whitelists_leave_out_the_rest),
         T(the_last_of_a_name_stays),
         T(links_end_inside),
-        T(a_folder_that_becomes_a_link_leads_nowhere),
-        T(names_that_climb_are_refused),
+        T(a_folder_that_becomes_a_link_leads_inside),
+        T(names_that_climb_stay_inside),
         T(devices_are_the_harmless_ones),
         T(attributes_that_steer_the_host_are_left_out),
         T(whiteouts_become_overlays_own),

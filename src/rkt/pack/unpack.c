@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "base/file.h"
 #include "rkt/pack/entry.h"
 #include "rkt/pack/inflate.h"
 #include "rkt/pack/name.h"
@@ -11,16 +12,20 @@
     (512 << 20) /* names of folders until the end: 2 million of 200 characters                     \
                  */
 
+/* aufs keeps files here that hard links of the layer name. */
+#define AUFS_LINKS   ".wh..wh.plnk"
+#define TAR_MAGIC_AT 257
+
 /* ---- which entries, and where ---- */
 
 /* The path an archive's name has in the folder: 1; 0: not wanted there. */
 static int path_of(const struct unpacking *u, const char *name, char out[static PATH_MAX],
                    struct err *e)
 {
-    int r = name_clean(name, out, e);
+    int r = is_layer(u) ? name_resolve(name, out, e) : name_clean(name, out, e);
 
-    if (r < 0 || u->how->form != UNPACK_ACI)
-        return r < 0 ? r : 1;
+    if (r < 0 || is_layer(u))
+        return r < 0 ? r : *out != 0;
     if (strncmp(out, "rootfs", 6) != 0 || (out[6] && out[6] != '/'))
         return 0;
     memmove(out, out + 6 + (out[6] == '/'), strlen(out + 6) + (out[6] != '/'));
@@ -85,15 +90,17 @@ static int take_whiteout(struct unpacking *u, const char *path, struct err *e)
     if ((u->how->form != UNPACK_OVERLAY && !lowest) || !strstr(path, ".wh."))
         return 0;
     if (in_whiteout(path))
-        return 1;
+        return !slice_starts(slice_str(path), SLICE_LIT(AUFS_LINKS "/"));
     name = strrchr(path, '/') ? strrchr(path, '/') + 1 : path;
     int kind = name_whiteout(name, &gone);
     if (kind < 0)
         return err_say(e, kind, "a whiteout of '%s'", name);
-    if (kind == WHITEOUT_NONE || kind == WHITEOUT_OTHER || lowest)
+    if (kind == WHITEOUT_NONE || kind == WHITEOUT_OTHER)
         return kind != WHITEOUT_NONE;
     int dir = place_of(&u->place, path, &name);
-    int r = dir < 0 ? dir : kind == WHITEOUT_FILE ? mark_gone(dir, gone) : folder_make_opaque(dir);
+    int r = dir < 0 || lowest       ? dir
+            : kind == WHITEOUT_FILE ? mark_gone(dir, gone)
+                                    : folder_make_opaque(dir);
     return r < 0 ? r : 1;
 }
 
@@ -125,18 +132,44 @@ static int link_to(struct unpacking *u, int from, const char *from_name, const c
     return r;
 }
 
-static int take_hardlink(struct unpacking *u, const char *target, const char *path, struct err *e)
+enum device_kind { DEVICE_LEFT_OUT, DEVICE_WHITEOUT };
+
+static int take_device(struct unpacking *u, struct archive_entry *entry, const char *path,
+                       enum device_kind kind, struct err *e)
 {
+    const char *key = arena_dup(&u->late_memory, path, strlen(path)), *name;
+    void *value = arena_dup(&u->late_memory, &kind, sizeof kind);
+    const int dir = key && value ? place_of(&u->place, path, &name) : -ENOMEM;
+
+    if (dir < 0)
+        return dir;
+    map_put(&u->devices, slice_str(key), value);
+    if (kind == DEVICE_LEFT_OUT)
+        return 0;
+    cleanup_free char *whiteout = xasprintf("%.*s.wh.%s", (int)(name - path), path, name);
+    libarchive()->entry_set_filetype(entry, AE_IFREG);
+    const int r = take_whiteout(u, whiteout, e) ?: entry_make(u, entry, whiteout, e);
+    return MIN(r, 0);
+}
+
+static int take_hardlink(struct unpacking *u, struct archive_entry *entry, const char *path,
+                         struct err *e)
+{
+    const char *target = libarchive()->entry_hardlink(entry);
     char clean[PATH_MAX];
     const char *name;
     int r = path_of(u, target, clean, e);
 
     if (r < 0)
         return r;
+    const enum device_kind *device = map_get(&u->devices, slice_str(clean));
+    if (device)
+        return take_device(u, entry, path, *device, e);
     cleanup_close int from = r ? place_open(&u->place, clean, &name) : -ENOENT;
     if (from < 0 || !*name || faccessat(from, name, F_OK, AT_SYMLINK_NOFOLLOW) < 0)
         return err_say(e, -EBADMSG, "it links to '%.200s', which is not there", target);
-    return link_to(u, from, name, path);
+    r = is_layer(u) ? entry_update(u, entry, from, name) : 0;
+    return r ?: link_to(u, from, name, path);
 }
 
 static int take_entry(struct unpacking *u, struct archive_entry *entry, const char *path,
@@ -152,10 +185,17 @@ static int take_entry(struct unpacking *u, struct archive_entry *entry, const ch
     int r = take_whiteout(u, path, e);
     if (r != 0)
         return r < 0 ? r : 0;
+    map_remove(&u->devices, slice_str(path));
     if (target)
-        return take_hardlink(u, target, path, e);
+        return take_hardlink(u, entry, path, e);
     if (is_folder)
         return folder_make(u, entry, path);
+    if (is_layer(u) && entry_is_left_out(u, entry)) {
+        const bool is_whiteout = libarchive()->entry_filetype(entry) == AE_IFCHR &&
+                                 !libarchive()->entry_rdevmajor(entry) &&
+                                 !libarchive()->entry_rdevminor(entry);
+        return take_device(u, entry, path, is_whiteout ? DEVICE_WHITEOUT : DEVICE_LEFT_OUT, e);
+    }
     return *path ? entry_make(u, entry, path, e) : err_say(e, -EBADMSG, "the root is no folder");
 }
 
@@ -193,6 +233,8 @@ static int unpack_plain(struct unpacking *u, struct source from, struct err *e)
     tar_end(&u->tar);
     if (r < 0)
         return r;
+    if (is_layer(u) && !u->how->list && (r = file_remove_all(u->place.root, AUFS_LINKS)) < 0)
+        return err_set(e, r, "remove " AUFS_LINKS);
     r = folder_finish_all(u);
     return r < 0 ? err_set(e, r, "set modes and times of folders") : 0;
 }
@@ -215,13 +257,21 @@ static int unpack_summed(struct unpacking *u, struct source from, struct err *e)
     return r;
 }
 
+/* The first name of a plain archive may begin as compressed data does. */
+static bool is_compressed(struct slice begin)
+{
+    return inflate_needed(begin) &&
+           !(begin.n > TAR_MAGIC_AT &&
+             slice_starts(slice_skip(begin, TAR_MAGIC_AT), SLICE_LIT("ustar")));
+}
+
 static int unpack_any(struct unpacking *u, struct source from, struct err *e)
 {
     cleanup_inflate struct inflate *plain = NULL;
     struct peeked_source peeked;
     struct source begin = peeked_source_init(&peeked, from);
 
-    if (!peeked.p || !inflate_needed(slice_of(peeked.p, (size_t)peeked.n)))
+    if (!peeked.p || !is_compressed(slice_of(peeked.p, (size_t)peeked.n)))
         return unpack_summed(u, begin, e);
     int r = inflate_new(begin, &plain, e);
     r = r < 0 ? r : unpack_summed(u, inflate_source(plain), e);
@@ -234,11 +284,13 @@ int unpack(int dirfd, struct source from, const struct unpack *how, struct err *
 {
     struct unpacking u = {.how = how, .late_end = &u.late};
 
-    place_init(&u.place, dirfd);
+    place_init(&u.place, dirfd, is_layer(&u));
     arena_init(&u.late_memory, LATE_BYTES_MAX);
     map_init(&u.keep, (uint64_t[2]){0, 0});
     map_init(&u.keep_upper, (uint64_t[2]){0, 0});
+    map_init(&u.devices, (uint64_t[2]){0, 0});
     int r = unpack_any(&u, from, e);
+    map_deinit(&u.devices);
     map_deinit(&u.keep);
     map_deinit(&u.keep_upper);
     arena_deinit(&u.late_memory);

@@ -2,14 +2,17 @@
  * unpack: a tar archive into a folder, without ever leaving it.
  *
  * Archives come from strangers. Nothing is resolved by the name they say: each name is made clean
- * first ('..' is refused), then its folder is opened beneath the descriptor with openat2, for which
+ * first (name.h), then its folder is opened beneath the descriptor with openat2, for which
  * links, absolute ones too, end inside the folder, as if it were the root. Entries are bounded in
  * number, size and depth. What an archive may not bring:
  *   - devices other than the harmless seven (null, zero, full, random, urandom, tty, ptmx): left
  * out
- *   - extended attributes other than user.* and security.capability: left out
+ *   - extended attributes other than user.*, security.capability and a layer's ACLs: left out
  *   - whiteouts of what lies outside, or of no name: refused
  * A later entry replaces an earlier one of its name, but a folder over a folder keeps its content.
+ *
+ * Every form but UNPACK_ACI is a layer, and is read as containerd reads it. An entry for the root
+ * is ignored, a hard link's attributes become the file's, and the device 0:0 is a whiteout.
  *
  * libarchive only reads. Its own extraction checks each part of a path with lstat, which is slow
  * and races with other writers.
@@ -28,7 +31,7 @@ enum unpack_form {
     UNPACK_ACI,     /* only rootfs/..., its first part dropped; `manifest` is skipped */
     UNPACK_OVERLAY, /* a layer by itself: whiteouts become overlayfs' (needs root) */
     UNPACK_LOWEST,  /* a layer with nothing below it: whiteouts delete nothing */
-    UNPACK_PLAIN,   /* all entries as they are; a layer for merge_layer */
+    UNPACK_PLAIN,   /* a layer for merge_layer: whiteouts stay names */
 };
 
 struct unpack {

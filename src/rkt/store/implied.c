@@ -128,7 +128,7 @@ static int has_attributes(const struct stack *s, const struct directory *d)
     if (n < 0 && errno != EOPNOTSUPP)
         return errno == ERANGE ? 1 : -errno;
     for (ssize_t at = 0; at < n; at += (ssize_t)strlen(names + at) + 1)
-        if (slice_starts(slice_str(names + at), SLICE_LIT("user.")))
+        if (xattr_is_acl(names + at) || slice_starts(slice_str(names + at), SLICE_LIT("user.")))
             return 1;
     return 0;
 }

@@ -3,8 +3,7 @@
  *
  * Unpacking makes them with mode 0755, and overlayfs shows the topmost. They have to keep the
  * owner, mode and extended attributes that their path has in the layers below, where links are
- * followed. The root is left as it is: most layers have no entry for it, and one that a lower layer
- * has is often that of a private build directory.
+ * followed. The root has no attributes from any layer.
  *
  * An unpacked layer does not say which entries it had. Its blob is read again for that, but only if
  * the answer makes a difference.

@@ -139,7 +139,7 @@ static void a_layer_may_be_there_twice(void **state)
 {
     need_root();
     struct image image =
-        put_image("a/b", (const struct test_entry *const[]){base, middle, base, upper, NULL});
+        put_image("a/b", (const struct test_entry *const[]){base, upper, middle, upper, NULL});
     struct tree_stack stack, one;
 
     good(tree_render(s, &arena, &image, false, &stack, &e));
@@ -162,6 +162,22 @@ static void layers_are_rendered_once_for_all_images(void **state)
     good(tree_render(s, &arena, &one, false, &a, &e));
     good(tree_render(s, &arena, &two, false, &b, &e));
     assert_string_equal(a.ids[2], b.ids[0]);
+}
+
+static void trees_of_earlier_releases_are_replaced(void **state)
+{
+    need_root();
+    struct image image = put_image("a/b", (const struct test_entry *const[]){base, NULL});
+    cleanup_free char *old =
+        xasprintf("%s/cas/tree/%.32s/rootfs", dir, image.layers->digest + DIGEST_HEX_AT);
+    struct tree_stack stack;
+
+    good(tree_open(s, &e));
+    good(file_make_dirs(AT_FDCWD, old, 0755));
+    good(tree_render(s, &arena, &image, false, &stack, &e));
+    good(tree_prune(s, &e));
+    assert_int_equal(tree_verify(s, &arena, &image, &e), 0);
+    assert_int_equal(access(old, F_OK), -1);
 }
 
 #define PRIVATE(name)                                                                              \
@@ -470,6 +486,7 @@ int main(void)
         T(a_layer_that_deletes_the_root_is_the_lowest),
         T(a_layer_may_be_there_twice),
         T(layers_are_rendered_once_for_all_images),
+        T(trees_of_earlier_releases_are_replaced),
         T(a_changed_blob_is_not_rendered),
         T(a_changed_tree_is_found_and_made_anew),
         T(trees_stay_as_long_as_a_pod_has_them),

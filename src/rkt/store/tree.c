@@ -9,6 +9,9 @@
 
 #define DIFF_ID "diff_id" /* a file beside rootfs: the digest of a layer's uncompressed bytes */
 #define NEEDED  "needed"  /* a file beside rootfs: a tree of implied directories is not empty */
+/* This is in the names of all trees that are made of layers. It changes when the same layer is
+ * unpacked to something else, so that no new pod gets a tree of an earlier release. */
+#define UNPACKED_AS "v2"
 
 /* ---- names ---- */
 
@@ -25,9 +28,8 @@ static void name_deps(const struct content *list, char out[static TREE_ID_MAX])
         const struct image *image = list->images[i];
         hash_add(&h, image->key, strlen(image->key));
         hash_add(&h, ",", 1);
-        /* Release 0.3 has merged layers without regard to implied directories. */
-        if (!image->is_aci && image->nlayers > 1)
-            hash_add(&h, "2,", 2);
+        if (!image->is_aci)
+            hash_add(&h, UNPACKED_AS ",", strlen(UNPACKED_AS ","));
         if (image->by_root || !image->is_aci)
             continue;
         hash_once(HASH_SHA256, image->manifest_text, digest);
@@ -49,7 +51,7 @@ static void name_directories(const struct image *image, char out[static TREE_ID_
         hash_add(&h, image->layers[i].digest, strlen(image->layers[i].digest));
     hash_text(&h, digest);
     hash_deinit(&h);
-    snprintf(out, TREE_ID_MAX, "dirs-%.*s", TREE_LAYER_ID, digest + DIGEST_HEX_AT);
+    snprintf(out, TREE_ID_MAX, "dirs-" UNPACKED_AS "-%.*s", TREE_LAYER_ID, digest + DIGEST_HEX_AT);
 }
 
 /* The image itself when it is resolved, else a copy that is. */
@@ -78,7 +80,8 @@ int tree_list(struct store *s, struct arena *a, const struct image *image, bool 
         const struct layer *layer = whole ? NULL : &image->layers[n - 1 - i];
         trees[i] = (struct tree){.image = image, .layer = layer};
         if (layer)
-            snprintf(trees[i].id, TREE_ID_MAX, "%.*s", TREE_LAYER_ID,
+            snprintf(trees[i].id, TREE_ID_MAX, "%s-" UNPACKED_AS "-%.*s",
+                     layer == image->layers ? "base" : "layer", TREE_LAYER_ID,
                      layer->digest + DIGEST_HEX_AT);
         else
             name_deps(image->content, trees[i].id);
@@ -186,7 +189,8 @@ static int fill_directories(struct store *s, const struct tree *t, int dirfd, in
 int tree_fill(struct store *s, const struct tree *t, int dirfd, struct err *e)
 {
     const char *diff_id = t->layer ? layer_diff_id(t->layer) : NULL;
-    struct unpack how = {UNPACK_OVERLAY, .keep_owner = true, .diff_id = diff_id};
+    struct unpack how = {t->layer == t->image->layers ? UNPACK_LOWEST : UNPACK_OVERLAY,
+                         .keep_owner = true, .diff_id = diff_id};
 
     if (!t->layer && !t->over)
         return content_unpack(s, t->image, dirfd, true, true, e);

@@ -13,10 +13,11 @@
  * Mounting a stack: a kernel before 6.5 takes 256 bytes of names for all of them. The engine names
  * each by its descriptor, up to five bytes; an image of more layers than TREE_STACK_MAX is merged.
  *
- * An ID is the beginning of a layer's digest, deps-KEY for a whole image, or dirs-HASH for implied
- * directories, which are mounted only if that tree has the file `needed`. KEY covers the keys of
- * all images in the tree, and the manifests that root has not written. new-ID is being created or
- * removed. A layer's verified diffID is kept in `diff_id` for the next image.
+ * An ID is layer-DIGEST, base-DIGEST for a lowest layer, which has no whiteouts, deps-KEY for a
+ * whole image, or dirs-HASH for implied directories, which are mounted only if that tree has the
+ * file `needed`. KEY covers the keys of all images in the tree, and the manifests that root has not
+ * written. new-ID is being created or removed. A layer's verified diffID is kept in `diff_id` for
+ * the next image.
  *
  * No list of file digests is kept, because it would slow rendering and could itself be altered.
  */
