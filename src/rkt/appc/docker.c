@@ -53,6 +53,20 @@ static int convert_name(const struct docker_convert *c, const struct docker_sour
     return c->to->name ? 0 : docker_full(c);
 }
 
+const char *docker_arch(const char *arch)
+{
+    static const char *const aliases[][2] = {{"x86_64", "amd64"},
+                                             {"x86-64", "amd64"},
+                                             {"aarch64", "arm64"},
+                                             {"i386", "386"},
+                                             {"armhf", "arm"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(aliases); i++)
+        if (strcmp(arch, aliases[i][0]) == 0)
+            return aliases[i][1];
+    return arch;
+}
+
 static int convert_labels(const struct docker_convert *c, const struct json *top,
                           const struct docker_source *from)
 {
@@ -63,13 +77,8 @@ static int convert_labels(const struct docker_convert *c, const struct json *top
         r = docker_text(c, top, "architecture", &arch);
     if (r == 0)
         r = docker_text(c, top, "variant", &variant);
-    if (r == 0 && *arch) {
-        label = ac_arch_from_go(arch, variant);
-        if (!label)
-            return err_set(c->rd.e, ERR_MALFORMED,
-                           "the image is for %s%s, which image labels have no word for", arch,
-                           variant);
-    }
+    if (r == 0) /* An architecture for which appc has no word gets no label. */
+        label = ac_arch_from_go(docker_arch(arch), variant);
     struct ac_pairs *labels = &c->to->labels;
     if (r < 0 || (r = add(c, labels, "version", from->tag)) < 0 ||
         (r = add(c, labels, "os", os)) < 0 || (r = add(c, labels, "arch", label)) < 0)

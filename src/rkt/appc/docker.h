@@ -29,6 +29,10 @@ static inline bool docker_made(const struct ac_pairs *annotations)
     return ac_pairs_get(annotations, DOCKER_REPOSITORY);
 }
 
+/* Go's word for an architecture that an image may call as the kernel does; otherwise arch itself.
+ */
+const char *docker_arch(const char *arch);
+
 /* Whether a user is root by name or number. */
 bool docker_is_root(const char *user);
 

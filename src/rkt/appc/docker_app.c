@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "base/map.h"
 #include "rkt/appc/expect.h"
 #include "rkt/appc/types.h"
 
@@ -46,8 +47,7 @@ static int convert_user(const struct docker_convert *c)
     return name ? 0 : docker_full(c);
 }
 
-/* "NAME=VALUE" each. Docker allows names that we do not ("a b"); no program asks for those by
- * getenv, and they are left out. */
+/* "NAME=VALUE" each. Anything else sets no variable, and is left out. */
 static int convert_env(const struct docker_convert *c)
 {
     const char **env;
@@ -55,10 +55,10 @@ static int convert_env(const struct docker_convert *c)
 
     for (; r == 0 && env && *env; env++) {
         size_t n = strcspn(*env, "=");
-        if (expect_variable(slice_of(*env, n)))
+        if (!(*env)[n] || expect_any_variable(slice_of(*env, n)))
             continue;
         const char *name = arena_dup(c->rd.a, *env, n);
-        if (!name || ac_pairs_set(c->rd.a, &c->app->env, name, *env + n + !!(*env)[n]) < 0)
+        if (!name || ac_pairs_set(c->rd.a, &c->app->env, name, *env + n + 1) < 0)
             return docker_full(c);
     }
     return r;
@@ -87,29 +87,46 @@ static bool mount_point_named(const struct ac_app *app, const char *name)
     return false;
 }
 
-/* "volume-a-b" of "/a/b"; with "-2", "-3"... when it is taken ("/a-b"). */
-static int add_mount_point(const struct docker_convert *c, struct slice path)
+/* Resolves each ".." of an absolute path by the text alone. */
+static void resolve_dots(char *path)
 {
-    struct ac_mount_point *point = &c->app->mount_points[c->app->nmount_points];
-    char text[512], name[AC_NAME_MAX];
-    int r = 0;
+    char *to = path;
 
-    for (unsigned i = 1; r == 0 && (i == 1 || mount_point_named(c->app, name)); i++) {
-        int n = snprintf(text, sizeof text, "volume-%.*s", (int)MIN(path.n, 400U), path.p);
+    for (const char *from = path; *from;) {
+        const struct slice part = slice_of(from, 1 + strcspn(from + 1, "/"));
+        from += part.n;
+        if (slice_eq_str(part, "/.."))
+            to = memrchr(path, '/', (size_t)(to - path)) ?: path;
+        else if (part.n > 1 && !slice_eq_str(part, "/."))
+            to = (char *)memmove(to, part.p, part.n) + part.n;
+    }
+    *to = 0;
+}
+
+/* So much of a path names its volume. With the app's name before it, that is a file's name. */
+#define VOLUME_NAME_CHARS 160
+
+/* "volume-a-b" of "/a/b"; with "-2", "-3"... when it is taken ("/a-b"). A path on which nothing can
+ * be mounted is left out. */
+static int add_mount_point(const struct docker_convert *c, struct slice key)
+{
+    cleanup_free char *path =
+        xasprintf("%s%.*s", key.n && key.p[0] == '/' ? "" : "/", (int)key.n, key.p);
+    char text[AC_NAME_MAX], name[AC_NAME_MAX];
+
+    if (strstr(path, "/.."))
+        resolve_dots(path);
+    if (!*path || !ac_mount_target_allowed(path))
+        return 0;
+    for (unsigned i = 1; i == 1 || mount_point_named(c->app, name); i++) {
+        int n = snprintf(text, sizeof text, "volume-%.*s", VOLUME_NAME_CHARS, path);
         if (i > 1)
             snprintf(text + n, sizeof text - (size_t)n, "-%u", i);
-        r = ac_name_from(slice_str(text), name);
+        (void)ac_name_from(slice_str(text), name); /* It has a word, and is short enough. */
     }
-    if (r < 0 || path.n == 0 || memchr(path.p, 0, path.n))
-        return err_set(c->rd.e, ERR_MALFORMED,
-                       "expected a path of at most %d characters as a volume, found "
-                       "'%.*s'",
-                       AC_NAME_MAX - 16, (int)MIN(path.n, 400U), path.p);
-    struct json *absolute =
-        json_fmt(c->rd.a, "%s%.*s", path.p[0] == '/' ? "" : "/", (int)path.n, path.p);
+    struct ac_mount_point *point = &c->app->mount_points[c->app->nmount_points++];
     *point = (struct ac_mount_point){.name = arena_dup(c->rd.a, name, strlen(name)),
-                                     .path = absolute ? (const char *)absolute->text.p : NULL};
-    c->app->nmount_points++;
+                                     .path = arena_dup(c->rd.a, path, strlen(path))};
     return point->name && point->path ? 0 : docker_full(c);
 }
 
@@ -150,8 +167,7 @@ static int read_port(const struct docker_convert *c, const char *text, struct ac
         *p = (char)tolower((unsigned char)*p);
     if (seen < 1 || (*rest && *rest != '/') || strlen(rest) >= sizeof protocol ||
         expect_protocol(slice_str(protocol)) || first == 0 || last < first || last > 65535)
-        return err_set(c->rd.e, ERR_MALFORMED, "expected a port like '80/tcp', found '%.64s'",
-                       text);
+        return ERR_MALFORMED;
     int length = last > first ? snprintf(name, sizeof name, "%u-%u-%s", first, last, protocol)
                               : snprintf(name, sizeof name, "%u-%s", first, protocol);
     *ret = (struct ac_port){.name = arena_dup(c->rd.a, name, (size_t)length),
@@ -185,36 +201,50 @@ static bool port_is_there(const struct ac_app *app, const struct ac_port *port)
 
 #define PORTS_MAX 20000 /* of one image: media servers expose 10000 in a row */
 
+/* ExposedPorts only describes the image, so what is no port is left out, and so is a list that is
+ * too long. */
 static int convert_ports(const struct docker_convert *c)
 {
     const struct json *ports = go_member(c->config, "ExposedPorts");
     struct ac_app *app = c->app;
 
-    if (!ports || ports->n == 0)
+    if (!ports || ports->n == 0 || ports->n > PORTS_MAX)
         return 0;
-    if (ports->n > PORTS_MAX)
-        return err_set(c->rd.e, ERR_LIMIT, "the image has %zu ports, at most %d are allowed",
-                       ports->n, PORTS_MAX);
     app->ports = arena_alloc(c->rd.a, ports->n * sizeof(*app->ports));
     if (!app->ports)
         return docker_full(c);
     json_each (it, ports) {
         const char *text = arena_dup(c->rd.a, it->key.p, it->key.n);
         int r = text ? read_port(c, text, &app->ports[app->nports]) : docker_full(c);
-        if (r < 0)
+        if (r < 0 && r != ERR_MALFORMED)
             return r;
-        app->nports += !port_is_there(app, &app->ports[app->nports]);
+        app->nports += r == 0 && !port_is_there(app, &app->ports[app->nports]);
     }
     return 0;
 }
 
+/* As Go reads them, null is an empty text, and the last label of a name counts. */
 static int convert_user_labels(const struct docker_convert *c)
 {
-    static const struct member members[] = {{"Labels", M_MAP}, {.kind = M_END}};
-    static const struct shape labels = {.size = sizeof(struct ac_pairs), .members = members};
-    const struct place at = {.key = "config"};
+    const struct json *labels = go_member(c->config, "Labels");
+    struct ac_pairs *to = &c->app->user_labels;
+    struct map seen;
 
-    return c->config ? shape_read(&c->rd, &at, &labels, c->config, &c->app->user_labels) : 0;
+    if (!labels || labels->kind != JSON_OBJ || labels->n == 0)
+        return 0;
+    to->v = arena_alloc(c->rd.a, labels->n * sizeof *to->v);
+    map_init(&seen, (uint64_t[2]){0, 0});
+    json_each (it, labels) {
+        const char *name = arena_dup(c->rd.a, it->key.p, it->key.n);
+        if (!to->v || !name)
+            break;
+        struct ac_pair *pair = map_get(&seen, slice_str(name)) ?: &to->v[to->n++];
+        *pair =
+            (struct ac_pair){name, it->text.n ? arena_dup(c->rd.a, it->text.p, it->text.n) : ""};
+        map_put(&seen, slice_str(name), pair);
+    }
+    map_deinit(&seen);
+    return arena_failed(c->rd.a) ? docker_full(c) : 0;
 }
 
 int docker_convert_app(struct docker_convert *c)

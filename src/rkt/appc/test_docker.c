@@ -17,10 +17,11 @@ static const char whole[] =
     "{\"os\":\"linux\",\"architecture\":\"arm64\",\"variant\":\"v8\",\"created\":\"2026-01-01T00:"
     "00:"
     "00Z\",\"config\":{\"User\":\"u:g\",\"Env\":[\"A=b=c\",\"A "
-    "B=x\",\"E=\",\"A=d\"],\"Entrypoint\":"
-    "[\"/e\"],\"Cmd\":[\"c\",\"d\"],\"WorkingDir\":\"w\",\"Volumes\":{\"/a/b\":{},\"/a-b\":{}},"
-    "\"ExposedPorts\":{\"80/tcp\":{},\"53\":{},\"53/tcp\":{},\"8000-8010/"
-    "udp\":{}},\"Labels\":{\"k\":\"v\"}}}";
+    "B\",\"E=\",\"A=d\"],\"Entrypoint\":"
+    "[\"/e\"],\"Cmd\":[\"c\",\"d\"],\"WorkingDir\":\"w\",\"Volumes\":{\"\":{},\"/a/b\":{},\"/"
+    "a-b\":{}},"
+    "\"ExposedPorts\":{\"80/tcp\":{},\"53\":{},\"80/x\":{},\"9-8\":{},\"53/tcp\":{},\"8000-8010/"
+    "udp\":{}},\"Labels\":{\"k\":null,\"k\":\"v\"}}}";
 
 static void a_configuration_becomes_a_manifest(void **state)
 {
@@ -106,15 +107,8 @@ static void what_is_wrong_is_said(void **state)
     static const struct {
         const char *config, *error;
     } cases[] = {
-        {"{\"architecture\":\"z80\"}", "the image is for z80, which image labels have no word for"},
         {"{\"os\":\"windows\"}", "expected os to be linux, freebsd or darwin, found 'windows'"},
         {"{\"config\":{\"Cmd\":\"sh\"}}", "config.Cmd: expected a list, found a string"},
-        {"{\"config\":{\"ExposedPorts\":{\"80/x\":{}}}}",
-         "expected a port like '80/tcp', found '80/x'"},
-        {"{\"config\":{\"ExposedPorts\":{\"9-8/tcp\":{}}}}",
-         "expected a port like '80/tcp', found '9-8/tcp'"},
-        {"{\"config\":{\"Volumes\":{\"\":{}}}}",
-         "expected a path of at most 240 characters as a volume, found ''"},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {

@@ -56,6 +56,17 @@ static int take_document(struct adding *g, const struct oci_descriptor *d, bool 
     return ret->p ? keep_document(g, *ret, e) : err_set(e, -ENOMEM, "read the image's documents");
 }
 
+/* An entry without a platform is for any machine. */
+static int choose_any(const struct oci_document *index, const struct oci_descriptor **ret)
+{
+    for (size_t i = 0; i < index->nitems; i++) {
+        *ret = &index->items[i];
+        if (!(*ret)->os && !(*ret)->arch)
+            return 0;
+    }
+    return ERR_NOT_FOUND;
+}
+
 /* Through indexes to the manifest for this machine. */
 static int find_manifest(struct adding *g, struct slice text, const char *media_type, struct err *e)
 {
@@ -70,6 +81,8 @@ static int find_manifest(struct adding *g, struct slice text, const char *media_
                               : strcmp(ac_arch(), "armv7l") == 0 ? "v7"
                                                                  : NULL;
         r = oci_choose(&g->manifest, ac_os(), ac_go_arch(), variant, &chosen, e);
+        if (r == ERR_NOT_FOUND)
+            r = choose_any(&g->manifest, &chosen);
         if (r == 0)
             r = take_document(g, chosen, true, &text, e);
         if (r < 0)
@@ -100,6 +113,16 @@ static int take_layers(struct adding *g, const struct layer *layers, size_t n, s
     return count ? g->p->layers(g->p->ctx, g->s, missing, count, e) : 0;
 }
 
+/* An image without layers gets an empty one, since a record without layers is that of an ACI. */
+static int add_empty_layer(struct store *s, struct layer *ret, struct err *e)
+{
+    struct blob_writer *w;
+    const int r = blob_begin(s, NULL, &w, NULL, e) ?: blob_commit(w, ret->digest, e);
+
+    memcpy(ret->diff_id, ret->digest, sizeof ret->diff_id);
+    return r;
+}
+
 static int add_manifest(struct adding *g, bool latest, char *ret_key, struct err *e)
 {
     size_t n = g->manifest.nitems;
@@ -123,7 +146,7 @@ static int add_manifest(struct adding *g, bool latest, char *ret_key, struct err
     if (r == 0)
         r = docker_to_manifest(&g->arena, text, g->from, &m, e);
     if (r == 0)
-        r = take_layers(g, layers, n, e);
+        r = n ? take_layers(g, layers, n, e) : add_empty_layer(g->s, &layers[n++], e);
     if (r == 0 && g->only_find)
         r = store_layers_key(&m, layers, n, ret_key, e);
     if (r < 0 || (g->only_find && store_has_own(g->s, ret_key)))

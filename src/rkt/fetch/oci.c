@@ -1,5 +1,6 @@
 #include "rkt/fetch/oci.h"
 
+#include "rkt/appc/docker.h"
 #include "rkt/fetch/reference.h"
 
 #define OCI(x)    "application/vnd.oci.image." x
@@ -24,6 +25,7 @@ static const char *const layer_types[] = {OCI("layer.v1.tar"),
                                           DOCKER("image.rootfs.diff.tar"),
                                           DOCKER("image.rootfs.diff.tar.gzip"),
                                           DOCKER("image.rootfs.diff.tar.zstd"),
+                                          DOCKER("image.rootfs.foreign.diff.tar"),
                                           DOCKER("image.rootfs.foreign.diff.tar.gzip"),
                                           NULL};
 
@@ -39,12 +41,12 @@ static bool is_one_of(const char *s, const char *const *list)
     return false;
 }
 
-/* A string member, copied; NULL when it is none. */
+/* A string member, copied; NULL when it is none, or empty. */
 static const char *text_of(struct arena *a, const struct json *obj, const char *member)
 {
     struct slice s = json_get_str(obj, member);
 
-    return s.p && !memchr(s.p, 0, s.n) ? arena_dup(a, s.p, s.n) : NULL;
+    return s.n && !memchr(s.p, 0, s.n) ? arena_dup(a, s.p, s.n) : NULL;
 }
 
 static int take_descriptor(struct arena *a, const struct json *v, uint64_t size_max,
@@ -74,6 +76,8 @@ static int take_descriptor(struct arena *a, const struct json *v, uint64_t size_
 static int take_items(struct arena *a, const struct json *list, size_t max, uint64_t size_max,
                       struct oci_document *ret, struct err *e)
 {
+    if (list && list->kind == JSON_NULL) /* Go writes an empty list so. */
+        return 0;
     if (!list || list->kind != JSON_ARR || list->n > max)
         return err_set(e, ERR_MALFORMED, "expected a list of up to %zu entries", max);
     ret->items = arena_alloc(a, list->n * sizeof(*ret->items));
@@ -96,6 +100,24 @@ static int take_index(struct arena *a, const struct json *v, struct oci_document
     return r < 0 ? err_wrap(e, r, "the image's index") : 0;
 }
 
+/* Attestations and the like may stand among the layers. If one was a layer after all, the
+ * configuration will have a diff_id too many. */
+static int drop_attachments(struct oci_document *d, struct err *e)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < d->nitems; i++) {
+        const char *type = d->items[i].media_type;
+        if (is_one_of(type, layer_types))
+            d->items[n++] = d->items[i];
+        else if (!type || strstr(type, ".tar") || (n == 0 && i + 1 == d->nitems))
+            return err_set(e, ERR_MALFORMED, "layer %zu has a form that is not known: %s", i + 1,
+                           type ?: "(of no type)");
+    }
+    d->nitems = n;
+    return 0;
+}
+
 static int take_manifest(struct arena *a, const struct json *v, struct oci_document *ret,
                          struct err *e)
 {
@@ -110,11 +132,7 @@ static int take_manifest(struct arena *a, const struct json *v, struct oci_docum
     r = take_items(a, json_get(v, "layers"), LAYERS_MAX, OCI_LAYER_MAX, ret, e);
     if (r < 0)
         return err_wrap(e, r, "the image's layers");
-    for (size_t i = 0; i < ret->nitems; i++)
-        if (!is_one_of(ret->items[i].media_type, layer_types))
-            return err_set(e, ERR_MALFORMED, "layer %zu has a form that is not known: %s", i + 1,
-                           ret->items[i].media_type ? ret->items[i].media_type : "(of no type)");
-    return 0;
+    return drop_attachments(ret, e);
 }
 
 /* The media type without parameters; what is no manifest's type (registries and stores that say
@@ -144,7 +162,7 @@ int oci_parse(struct arena *a, struct slice text, const char *media_type, struct
         return err_set(e, ERR_MALFORMED,
                        "expected an image manifest of schema 2 or OCI's; older ones are not "
                        "supported: push the image again with a current tool");
-    if (inside && outside && strcmp(inside, outside) != 0)
+    if (inside && outside && is_one_of(inside, index_types) != is_one_of(outside, index_types))
         return err_set(e, ERR_MALFORMED, "the manifest calls itself %s, who sent it calls it %s",
                        inside, outside);
     bool index = json_get(v, "manifests"),
@@ -182,6 +200,22 @@ static int variant_rank(const char *have, const char *want)
     return level <= wanted ? wanted - level : LEVEL_UNKNOWN + level;
 }
 
+/* The lowest rank is the best, and -1 does not run. An image for 32 bits comes after all others. */
+static int platform_rank(const struct oci_descriptor *d, const char *os, const char *arch,
+                         const char *variant)
+{
+    const char *have = docker_arch(d->arch ?: "");
+
+    if (!is_same(d->os, os))
+        return -1;
+    if (is_same(have, arch))
+        return variant_rank(d->variant, variant);
+    if ((is_same(have, "386") && is_same(arch, "amd64")) ||
+        (is_same(have, "arm") && is_same(arch, "arm64")))
+        return 3 * LEVEL_UNKNOWN + variant_rank(d->variant, "v8");
+    return -1;
+}
+
 int oci_choose(const struct oci_document *index, const char *os, const char *arch,
                const char *variant, const struct oci_descriptor **ret, struct err *e)
 {
@@ -191,8 +225,8 @@ int oci_choose(const struct oci_document *index, const char *os, const char *arc
     *ret = NULL;
     for (size_t i = 0; i < index->nitems; i++) {
         const struct oci_descriptor *d = &index->items[i];
-        if (is_same(d->os, os) && is_same(d->arch, arch) &&
-            (!*ret || variant_rank(d->variant, variant) < variant_rank((*ret)->variant, variant)))
+        const int rank = platform_rank(d, os, arch, variant);
+        if (rank >= 0 && (!*ret || rank < platform_rank(*ret, os, arch, variant)))
             *ret = d;
         if (d->os && d->arch && n < sizeof(there) && strcmp(d->os, "unknown") != 0)
             n += (size_t)snprintf(there + n, sizeof(there) - n, "%s%s/%s", n ? ", " : "", d->os,
@@ -208,7 +242,7 @@ int oci_diff_ids(const struct json *config, struct layer *layers, size_t n, stru
     const struct json *ids = json_get(json_get(config, "rootfs"), "diff_ids");
     size_t i = 0;
 
-    if (!ids || ids->kind != JSON_ARR || ids->n != n)
+    if ((ids ? ids->n : 0) != n || (n && ids->kind != JSON_ARR))
         return err_set(e, ERR_MALFORMED,
                        "the image's configuration and its manifest disagree on the "
                        "number of layers");

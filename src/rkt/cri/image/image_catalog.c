@@ -1,6 +1,7 @@
 #include "rkt/cri/image/image_catalog.h"
 
 #include "base/map.h"
+#include "rkt/appc/types.h"
 #include "rkt/cri/image/image_name.h"
 #include "rkt/cri/image/images.h"
 #include "rkt/fetch/keystore.h"
@@ -231,6 +232,18 @@ static struct catalog_record *choose_record(const struct catalog *c, const Cri__
     return chosen;
 }
 
+/* Kubernetes has no use for an image's ports, which could fill a pod's manifest. It also leaves it
+ * to the kernel whether a program runs: many images name the machine that has built them. */
+static int fit_for_kubernetes(struct arena *a, struct image_manifest *m, struct err *e)
+{
+    const int r = ac_pairs_set(a, &m->labels, "os", ac_os())
+                      ?: ac_pairs_set(a, &m->labels, "arch", ac_arch());
+
+    if (m->app)
+        m->app->nports = 0;
+    return r < 0 ? err_set(e, r, "read the image's manifest") : 0;
+}
+
 int images_resolve(const struct cri *cri, struct store *store, struct arena *a,
                    const Cri__ImageSpec *spec, struct container_image *ret, struct err *e)
 {
@@ -265,6 +278,7 @@ int images_resolve(const struct cri *cri, struct store *store, struct arena *a,
         ret->id = image->id;
         ret->ref = image->n_repo_digests ? image->repo_digests[0] : ret->id;
         ret->name = image->n_repo_tags ? image->repo_tags[0] : ret->ref;
+        r = r < 0 ? r : fit_for_kubernetes(a, &ret->image.manifest, e);
         return r < 0 ? r : store_resolve(store, a, &ret->image, e);
     }
     return err_say(e, CRI_NOT_FOUND, "there is no image '%.200s'", spec->image);
