@@ -65,7 +65,7 @@ class Layered:
     def __init__(self, *layers, pack="gz", types=None, arch=None, algorithm="sha256", **config):
         self.types = {**OCI_TYPES, **(types or {})}
         self.arch = arch or machine()
-        plain = [tar(files) for files in layers]
+        plain = [files if isinstance(files, bytes) else tar(files) for files in layers]
         packed = [PACK[pack](p) for p in plain]
         self.layers = [digest(p, algorithm) for p in packed]
         text = json.dumps({"os": "linux", "architecture": self.arch, "config": {"Cmd": ["/bin/sh"], **config},

@@ -49,7 +49,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         with contextlib.suppress(ConnectionError, ssl.SSLError):
             self.send(self.server.web.answer(request))
 
-    do_POST = do_GET
+    do_POST = do_HEAD = do_GET
 
     def send(self, answer):
         self.send_response(answer.status)
@@ -64,7 +64,7 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         if "Content-Length" not in answer.headers:
             self.send_header("Content-Length", str(len(answer.body)))
         self.end_headers()
-        self.wfile.write(answer.body[:answer.cut_at])
+        self.wfile.write(b"" if self.command == "HEAD" else answer.body[:answer.cut_at])
         if answer.cut_at is not None:
             self.wfile.flush()
             self.close_connection = True

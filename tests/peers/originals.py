@@ -11,6 +11,7 @@ scripts/conda-peers installs some of them, and ./dev unpacks Debian's Prometheus
   PEER_CONTAINERD                     containerd 1.6, with its shim beside it. It needs root, version 1 of cgroups, and kubelet and
                                       Kubernetes' other programs beside PEER_KUBE_APISERVER.
   PEER_CRITEST, PEER_CRITEST_MIRROR   critest 1.34, and the root directory of a docker-registry with its images
+  PEER_BUILDAH                        buildah 1.28
   PEER_PODMAN, PEER_COSIGN            podman 4.3 and cosign 3
   PEER_CHAOS                          `chaos` of Chaos Toolkit 1.19, installed with jsonpath2
   PEER_GOSS, PEER_GOSS_SOURCE         Goss 0.4.9, and a checkout of it for its own tests
@@ -32,6 +33,9 @@ PROGRAMS = {
     "PEER_KUBE_APISERVER_1_33": "kube-apiserver 1.33.4" + FROM_CONDA,
     "PEER_KUBECTL": "kubectl" + FROM_CONDA,
     "PEER_CONTAINERD": "containerd 1.6, with its shim beside it (Debian's package is containerd)",
+    "PEER_BUILDAH": "buildah (Debian's package is buildah)",
+    "PEER_CRANE": "crane" + FROM_CONDA,
+    "PEER_KO": "ko" + FROM_CONDA,
     "PEER_CRITEST": "critest of cri-tools 1.34",
     "PEER_SEAWEEDFS": "weed of SeaweedFS 4.18" + FROM_CONDA,
     "PEER_TOFU": "OpenTofu" + FROM_CONDA,
