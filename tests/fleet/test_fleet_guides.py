@@ -30,7 +30,7 @@ def test_the_commands_and_their_flags_exist(page):
 @pytest.mark.slow
 def test_the_first_application_works_as_typed():
     page = ROOT / "docs/guides/services.md"
-    route, image, script, request, client = blocks(page, "sh")
+    _, route, image, script, request, client = blocks(page, "sh")
     with Machines() as machines:
         a = machines.boot("a")
         a.sh("stead vault login -", stdin=Fleet(a).root_token)

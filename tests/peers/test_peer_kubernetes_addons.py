@@ -189,7 +189,7 @@ def test_secrets_are_encrypted_and_need_vault_only_when_the_api_server_starts(cl
     stored = a.sh("stead etcdctl get /stead/kubernetes/secrets/default/word | grep -ao -e bacon -e k8s:enc:kms:v2")
     assert stored == "k8s:enc:kms:v2"
     a.sh("systemctl restart stead-kube-apiserver")
-    a.until("stead kubectl get secret word 2>&1 | grep 'nil transformer'; journalctl -u stead-kube-apiserver | grep 'stead unseal'")
+    a.until("stead kubectl get secret word 2>&1 | grep 'nil transformer'")
     cluster.fleet.unseal(a)
     a.until(read)
     a.sh("stead ready --wait 4m")

@@ -29,7 +29,7 @@ def guides_without_a_test():
 @pytest.mark.slow
 @types_a_page
 @pytest.mark.parametrize("page,section", [
-    ("docs/guides/services.md", None), ("docs/guides/tour.md", "Running stead up with TLS"),
+    ("docs/guides/network.md", "Announcing a service without a fleet"), ("docs/guides/tour.md", "Running stead up with TLS"),
     ("docs/guides/tour.md", "Trying etcd"), ("docs/guides/tour.md", "Trying vault"),
     ("docs/guides/cluster.md", "Trying a cluster on one machine"), ("docs/guides/cluster.md", "Adding, replacing and removing members"),
     ("docs/guides/update.md", None),
