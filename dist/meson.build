@@ -16,7 +16,8 @@ endforeach
 configure_file(input: 'fleet-reboots.conf.in', output: 'fleet-reboots.conf', configuration: {'libexec': get_option('prefix') / libexec},
   install: true, install_dir: units / 'stead-locksmithd.service.d')
 foreach name : ['flanneld', 'skydns']
-  install_data('fleet-kubernetes.conf', install_dir: units / 'stead-' + name + '.service.d')
+  configure_file(input: 'fleet-kubernetes.conf', output: 'fleet-kubernetes-' + name + '.conf', copy: true,
+    install: true, install_dir: units / 'stead-' + name + '.service.d')
 endforeach
 install_data('stead-backup.timer', 'stead-apply@.timer', install_dir: units)
 foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead-vulcand', 'stead-fleet', 'stead-kubernetes']

@@ -48,7 +48,7 @@ spec:
       volumes: [{name: certificate, emptyDir: {}}]
       containers:
       - name: metrics-server
-        image: registry.k8s.io/metrics-server/metrics-server:v0.8.0
+        image: registry.k8s.io/metrics-server/metrics-server:v0.8.1
         args: [--secure-port=8443, --cert-dir=/certificate, --kubelet-preferred-address-types=InternalIP, --metric-resolution=15s]
         volumeMounts: [{name: certificate, mountPath: /certificate}]
         readinessProbe: {httpGet: {scheme: HTTPS, port: 8443, path: /readyz}, periodSeconds: 5, timeoutSeconds: 5}
