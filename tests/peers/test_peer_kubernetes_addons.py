@@ -16,7 +16,7 @@ from originals import original
 pytestmark = pytest.mark.slow
 OLD, NEW = "v1.33.4", "v1.34.3"
 SOURCE = "http://127.0.0.1:8099/"
-INIT = f"--kubernetes {OLD} --kubernetes-source {SOURCE} --kubernetes-disable metrics-server --pod-network 10.8.0.0/16,fd01::/48"
+INIT = f"--kubernetes={OLD} --kubernetes-source {SOURCE} --kubernetes-disable metrics-server --pod-network 10.8.0.0/16,fd01::/48"
 SERVES = "echo hello >/www/index.html; exec busybox httpd -f -h /www"
 GET = "stead kubectl exec {} -- busybox timeout 5 busybox wget -qO- http://{}/"
 
@@ -50,6 +50,7 @@ def test_a_bad_download_changes_nothing(site):
         ("<html>", "", "does not begin with a SHA-256 checksum"),
         (good, f"--kubernetes-source {SOURCE}none", "404"),
         (good, "--kubernetes-source http://10.0.0.1:8099", "begins with https://"),
+        (good, "--kubernetes=1.29.0", "v1.30 or later"),
         (good, "--kubernetes-disable dns", "none of the addons"),
     ]:
         checksum.write_text(text)
@@ -158,6 +159,9 @@ def test_only_an_administrator_reaches_the_host_through_a_pod(cluster):
     good = web_pod("x", dict(ports=[dict(containerPort=80)], securityContext=dict(capabilities=dict(add=["CHOWN"])), livenessProbe=dict(tcpSocket=dict(port=80))))
     create(a, good, deployment(good), options=as_ann)
     assert "may use kube-system" in create(a, good, options=f"{as_ann} -n kube-system", status=1).stderr
+    diverting = thing("v1", "Service", "etcd", ports=[dict(port=2379)], externalIPs=[a.address])
+    assert "may use externalIPs" in create(a, diverting, options=f"{as_ann} -n open", status=1).stderr
+    create(a, thing("v1", "Service", "plain", ports=[dict(port=80)]), options=as_ann)
     create(a, deployment(web_pod("host", hostPID=True, nodeSelector=dict(no="where"))))
     a.until("stead kubectl get pods -l app=host -o name | grep .")
     a.sh("stead kubectl --as=ann label deployment host seen=yes")
@@ -208,6 +212,13 @@ def test_a_command_survives_the_renewal_of_kubelets_certificates(cluster):
     a.until("stead kubectl exec web -- sh -c 'echo >/go; test -e /ended'")
 
 
+def test_enable_restores_a_deleted_node_and_restarts_no_other_machine(cluster):
+    pids = "systemctl show -p MainPID stead-kubelet stead-fleet"
+    before = cluster.w.sh(pids), cluster.a.sh("stead kubectl get node a -o jsonpath={.spec.podCIDRs}")
+    cluster.a.sh("stead kubectl delete node a; stead kubernetes enable")
+    assert (cluster.w.sh(pids), cluster.a.sh("stead kubectl get node a -o jsonpath={.spec.podCIDRs}")) == before
+
+
 def is_cordoned(cluster):
     return cluster.a.sh("stead kubectl get node w -o jsonpath={.spec.unschedulable}") == "true"
 
@@ -221,16 +232,23 @@ def test_an_upgrade_waits_for_a_disruption_budget(cluster):
     assert a.sh(versions).split() == [NEW, OLD] and a.sh(f"stead kubectl get {old} -o name") == old
     cluster.w.sh("stead ready --wait 4m")
     assert not is_cordoned(cluster)
-    a.sh(f"stead kubectl delete pdb guarded; stead kubernetes upgrade {NEW}", timeout=900)
+    pids = "systemctl show -p MainPID stead-kube-apiserver stead-kubelet"
+    assert a.sh(pids) == a.sh(f"stead kubectl delete pdb guarded >&2; stead kubernetes upgrade {NEW} >&2; {pids}", timeout=900)
     assert a.sh(versions).split() == [NEW, NEW] and not is_cordoned(cluster)
     assert old not in a.sh("stead kubectl get pods -o name") and a.sh(GET.format("far", "web")) == "hello"
     assert a.sh("ls /var/lib/stead-kubernetes") == cluster.w.sh("ls /var/lib/stead-kubernetes") == NEW
     assert "cannot go back" in refusal(a, f"stead kubernetes upgrade {OLD}")
 
 
-def test_the_operators_cordon_stays_and_a_machine_is_drained_before_it_leaves(cluster):
+def test_a_drain_keeps_the_operators_cordon_and_awaits_replacements(cluster):
     cluster.a.sh("stead kubectl cordon w")
-    cluster.w.sh("stead kubernetes drain; stead ready --wait 4m")
+    create(cluster.a, deployment(web_pod("pinned", nodeName="w")))
+    cluster.a.sh("stead kubectl rollout status deployment/pinned")
+    cluster.w.sh("stead kubernetes drain")
+    cluster.a.sh("stead kubectl delete deployment pinned")
+    cluster.w.until("stead ready 2>&1 | grep 'guarded.* has 0 ready pods, and had 1'")
+    cluster.a.sh("stead kubectl scale deployment guarded --replicas=0")
+    cluster.w.sh("stead ready --wait 4m")
     assert is_cordoned(cluster) and "running" in cluster.w.sh("stead rkt list")
     cluster.w.sh("stead leave")
     assert "running" not in cluster.w.sh("stead rkt list")

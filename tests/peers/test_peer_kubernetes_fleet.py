@@ -177,7 +177,7 @@ def test_kubelet_serves_its_renewed_certificate(cluster):
 
 def test_a_program_that_runs_but_does_not_serve_is_not_healthy(cluster):
     server, _, _ = cluster
-    for unit in "stead-kube-apiserver", "stead-kubelet", "stead-kube-proxy":
+    for unit in "stead-kube-apiserver", "stead-kube-scheduler", "stead-kubelet", "stead-kube-proxy":
         server.sh(f"stead ready --wait 4m; systemctl kill --kill-whom=main -s STOP {unit}")
         message = server.sh("stead status", status=None)
         server.sh(f"systemctl kill --kill-whom=main -s CONT {unit}")

@@ -226,9 +226,11 @@ static int enable(struct fleet *f, const struct options *o, const char *which, s
     r = r ?: fleet_retry(f, KUBE_START_WAIT_S, store, c, e);
     if (r < 0)
         return r;
-    r = on_each(f, c, ROLE_SERVER, "enable-api", "start the API server", e)
-            ?: begin_encrypting(f, c, e);
-    r = r ?: kubernetes_set_up(f, NULL, e) ?: fleet_retry(f, KUBE_START_WAIT_S, add_nodes, NULL, e);
+    if (first || c->wanted.kubernetes.plain_writes || !kubernetes_node_has_addons(f)) {
+        r = on_each(f, c, ROLE_SERVER, "enable-api", "start the API server", e);
+        r = r ?: begin_encrypting(f, c, e) ?: kubernetes_set_up(f, NULL, e);
+    }
+    r = r ?: fleet_retry(f, KUBE_START_WAIT_S, add_nodes, NULL, e);
     r = r ?: on_each(f, c, ROLE_WORKER, "enable-node", "start the Node", e);
     if (r == 0 && kube_has_addon(&c->wanted, ADDON_ENCRYPTION)) {
         (void)fputs("encrypt the stored Secrets with the current key\n", stderr);
@@ -238,6 +240,9 @@ static int enable(struct fleet *f, const struct options *o, const char *which, s
     if (r < 0)
         return err_say(e, r, "%s\nWhen that is mended, type the command again.", e->msg);
     puts("Kubernetes runs; 'stead kubectl get nodes' shows it.");
+    if (o->skip)
+        puts(
+            "The skipped workers are not healthy until you type the command again without --skip.");
     return 0;
 }
 

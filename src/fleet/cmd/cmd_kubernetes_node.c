@@ -2,6 +2,8 @@
  */
 #include "fleet/cmd/kubernetes_node.h"
 
+#include <sys/stat.h>
+
 #include "base/clock.h"
 #include "fleet/agent/reconcile.h"
 #include "fleet/client/unit.h"
@@ -78,11 +80,45 @@ static int enable_api(struct fleet *f, const struct task *t, struct err *e)
     return enable_agent(f, t, e) ?: restart_api(f, t, e) ?: unit_enable(f, API_UNIT, e);
 }
 
-/* kubelet.yaml of release 0.3 stays as it is, so that cluster keeps its search domain. */
-static int restart_node(struct fleet *f, struct err *e)
+/* Whether the unit is one of Kubernetes' programs, and does not run the file in that directory. */
+static bool is_outdated(struct fleet *f, const char *unit, const char *dir)
 {
-    int r = 0;
+    const char *pid;
+    struct stat runs, wanted;
 
+    if (!slice_starts(slice_str(unit), SLICE_LIT("stead-kube")))
+        return false;
+    return unit_show(f, unit, "MainPID", &pid, NULL) < 0 ||
+           stat(text_fmt(&f->a, "/proc/%s/exe", pid), &runs) < 0 ||
+           stat(text_fmt(&f->a, "%s/%s", dir, unit + strlen("stead-")), &wanted) < 0 ||
+           runs.st_dev != wanted.st_dev || runs.st_ino != wanted.st_ino;
+}
+
+static int restart_outdated(struct fleet *f, const char *dir, struct err *e)
+{
+    int r = use_dir(f, dir, e);
+
+    for (const struct service *s = services; r == 0 && s->name; s++)
+        if (s->unit && service_applies(f, s) && is_outdated(f, s->unit, dir))
+            r = restart(f, s->unit, e);
+    return r ?: kubernetes_await_node(f, NULL, e);
+}
+
+bool kubernetes_node_has_addons(struct fleet *f)
+{
+    return unit_is_running(f, service_find("csi")->unit, &(struct err){0}) > 0;
+}
+
+/* The Node gets its podCIDR last. An existing kubelet.yaml stays as it is. */
+static int enable_node(struct fleet *f, const struct task *t, struct err *e)
+{
+    struct json *node = NULL;
+
+    if (kubernetes_node_has_addons(f) && kubernetes_get_own_node(f, &node, e) == 0 &&
+        json_get(json_get(node, "spec"), "podCIDR"))
+        return kubernetes_await_node(f, NULL, e);
+    int r = f->self.role == ROLE_WORKER ? enable_agent(f, t, e) : 0;
+    r = r ?: restart(f, "stead-flanneld", e) ?: restart(f, "stead-skydns", e);
     for (const struct service *s = services; r == 0 && s->name; s++) {
         if (!s->part_of || !service_applies(f, s))
             continue;
@@ -94,21 +130,13 @@ static int restart_node(struct fleet *f, struct err *e)
     return r ?: unit_reload(f, e) ?: kubernetes_await_node(f, NULL, e);
 }
 
-static int enable_node(struct fleet *f, const struct task *t, struct err *e)
-{
-    const int r = f->self.role == ROLE_WORKER ? enable_agent(f, t, e) : 0;
-
-    return r ?: restart(f, "stead-flanneld", e) ?: restart(f, "stead-skydns", e) ?: restart_node(f, e);
-}
-
 static int go_back(struct fleet *f, const struct task *t, struct err *e)
 {
     struct err why = {0};
 
     if (strcmp(t->dir, t->old_dir) == 0)
         return ERR_CONFIG;
-    const int r = f->self.role == ROLE_SERVER ? restart_api(f, &(struct task){t->old_dir}, &why)
-                                              : use_dir(f, t->old_dir, &why) ?: restart_node(f, &why);
+    const int r = restart_outdated(f, t->old_dir, &why);
     if (r < 0)
         return err_say(e, ERR_CONFIG, "%s\nThe old programs fail too: %s", e->msg, why.msg);
     return err_say(e, ERR_CONFIG, "%s\nIt runs the programs in %s again.", e->msg, t->old_dir);
@@ -116,47 +144,30 @@ static int go_back(struct fleet *f, const struct task *t, struct err *e)
 
 static int upgrade_api(struct fleet *f, const struct task *t, struct err *e)
 {
-    return restart_api(f, t, e) < 0 ? go_back(f, t, e) : 0;
-}
-
-/* Returns ERR_UNAVAILABLE unless the Node reports that version, which may have a suffix. */
-static int check_version(struct fleet *f, void *version, struct err *e)
-{
-    struct json *node = NULL;
-    const int r = kubernetes_get_own_node(f, &node, e);
-    const char *runs =
-        text_member(&f->a, json_get(json_get(node, "status"), "nodeInfo"), "kubeletVersion");
-
-    if (r < 0 || slice_eq_str(slice_of(runs, strcspn(runs, "-+")), *(const char **)version))
-        return r;
-    return err_say(e, ERR_UNAVAILABLE, "its Node still reports %s", text_printable(&f->a, runs));
+    return is_outdated(f, API_UNIT, t->dir) && restart_api(f, t, e) < 0 ? go_back(f, t, e) : 0;
 }
 
 static int replace_programs(struct fleet *f, const struct task *t, struct err *e)
 {
-    const char *version = "";
-    int r = programs_version(f, t->dir, &version, e);
+    const bool drains = t->drain_s && is_outdated(f, "stead-kubelet", t->dir);
+    cleanup_close int lock = drains ? drain_begin(f, false, t->drain_s, e) : -1;
 
-    if (r < 0)
-        return r;
-    /* After a reboot, kubelet may be new although nothing else was checked. */
-    const bool current = check_version(f, &version, e) == 0;
-    cleanup_close int lock = current || !t->drain_s ? -1 : drain_begin(f, false, t->drain_s, e);
-    if (!current && t->drain_s && lock < 0)
+    if (drains && lock < 0)
         return err_say(e, lock, "%s\nWith --drain-timeout=0, pods stay where they are.", e->msg);
-    r = use_dir(f, t->dir, e) ?: restart_node(f, e);
-    r = r ?: fleet_retry(f, KUBE_START_WAIT_S, check_version, &version, e);
-    return r < 0 ? go_back(f, t, e) : programs_remove_others(f, e);
+    return restart_outdated(f, t->dir, e) < 0 ? go_back(f, t, e) : 0;
 }
 
 static int uncordon(struct fleet *f, void *ctx, struct err *e)
 {
-    return drain_end_if_due(f, e) ?: drain_check_ended(e);
+    return drain_end_if_due(f, e) ?: drain_check_ended(f, e);
 }
 
 static int upgrade_node(struct fleet *f, const struct task *t, struct err *e)
 {
-    return replace_programs(f, t, e) ?: fleet_retry(f, KUBE_START_WAIT_S, uncordon, NULL, e);
+    const int r = replace_programs(f, t, e)
+                      ?: fleet_retry(f, KUBE_START_WAIT_S + t->drain_s, uncordon, NULL, e);
+
+    return r ?: programs_remove_others(f, e);
 }
 
 static const struct action {
@@ -233,8 +244,13 @@ static int run_drain(struct fleet *f, const void *options, char **args, struct e
     const struct drain_options *o = options;
     const int r = fleet_load(f, e);
 
-    if (r < 0 || f->stage != STAGE_MEMBER || !f->roster.settings.kubernetes.addons)
+    if (r < 0)
         return r;
+    if (f->stage != STAGE_MEMBER || !f->roster.settings.kubernetes.addons || f->roster.n == 1) {
+        puts("Nothing is evicted: that needs a fleet of several machines, after 'stead kubernetes "
+             "enable'.");
+        return 0;
+    }
     return drain_and_hold(f, false, (unsigned)(o->timeout_ns / NS_PER_S), e);
 }
 

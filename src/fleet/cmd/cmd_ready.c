@@ -42,7 +42,7 @@ static int attempt(struct fleet *unused, void *to_stop, struct err *e)
         apps_remember(&f);
     r = r ?: *(bool *)to_stop ? membership_check_stop(&f, e) : report_check_self(&f, e);
     /* The next machine's pods may need this Node. */
-    r = r ?: *(bool *)to_stop ? 0 : drain_check_ended(e);
+    r = r ?: *(bool *)to_stop ? 0 : drain_check_ended(&f, e);
     return r ?: check_no_trial(&f, e);
 }
 

@@ -11,5 +11,7 @@
  * evicted. Returns 0, or a failure that names the machine. */
 int kubernetes_node_run(struct fleet *f, const struct machine *m, const char *action,
                         const struct settings *wanted, unsigned drain_s, struct err *e);
+/* Whether this machine runs the addons, which it does only after all API servers have them. */
+bool kubernetes_node_has_addons(struct fleet *f);
 
 #endif

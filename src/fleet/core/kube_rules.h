@@ -14,6 +14,10 @@
 #define ADDON_VAULT      "vault-login"
 #define ADDON_NAMES                                                                                \
     ADDON_ENCRYPTION "," ADDON_METRICS "," ADDON_POLICIES "," ADDON_POD_RIGHTS "," ADDON_VAULT
+/* A cluster of release 0.3 has this disabled, so that all its pods keep the domain skydns.local. */
+#define ADDON_DOMAIN "cluster-domain"
+
+#define KUBE_MINOR_MIN 30 /* The fleet's admission policies need it. */
 
 bool kube_has_addon(const struct settings *s, const char *name);
 

@@ -19,8 +19,9 @@ int drain_begin(struct fleet *f, bool for_good, unsigned timeout_s, struct err *
 int drain_and_hold(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e);
 /* Uncordons the Node if that is due. Returns 0 or a failure of kubernetes_request. */
 int drain_end_if_due(struct fleet *f, struct err *e);
-/* Returns ERR_UNAVAILABLE while the fleet has the Node cordoned. */
-int drain_check_ended(struct err *e);
+/* Returns ERR_UNAVAILABLE while the fleet has the Node cordoned, and until the evicted pods of
+ * ReplicaSets and StatefulSets have ready replacements. */
+int drain_check_ended(struct fleet *f, struct err *e);
 int drain_forget(struct err *e);
 
 #endif

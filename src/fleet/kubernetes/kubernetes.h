@@ -56,7 +56,7 @@ plan_step kubernetes_await_node;
 int kubernetes_follow_cas(struct fleet *f, struct err *e);
 
 /* To systemd, Kubernetes' programs are active from the moment they are executed. These ask the API
- * server of that machine, and this machine's API server, kubelet and kube-proxy. They return 0,
+ * server of that machine, and all programs of this machine. They return 0,
  * also in a fleet without Kubernetes, or ERR_UNAVAILABLE. */
 int kubernetes_check_api(struct fleet *f, const struct machine *server, struct err *e);
 int kubernetes_check_health(struct fleet *f, struct err *e);

@@ -15,7 +15,7 @@ int kubernetes_send(struct fleet *f, struct https_request rq, int also_good, str
     const char *file =
         identity_file(&f->a, identity_find(f->self.role == ROLE_SERVER ? "kube-admin" : "kubelet"));
 
-    rq.port = rq.host ? PORT_KUBE_API : PORT_KUBE_PROXY;
+    rq.port = rq.port ?: rq.host ? PORT_KUBE_API : PORT_KUBE_PROXY;
     rq.host = rq.host ?: LOOPBACK;
     rq.tls = (struct tls_files){
         .cert = file, .key = file, .trusted_ca = KUBE_CA_FILE, .allowed_cn = KUBE_API_COMMON_NAME};
@@ -73,11 +73,23 @@ static int check_healthz(struct fleet *f, const char *unit, unsigned port, struc
     return https_send(f, &rq, &response, e) == 200 ? 0 : not_ready(unit, e);
 }
 
+static int check_controller(struct fleet *f, const char *unit, unsigned port, struct err *e)
+{
+    const struct https_request rq = {f->self.address, port, .method = "GET", .path = "/healthz",
+                                     .timeout_ms = KUBE_QUICK_MS};
+    struct json *response;
+
+    return kubernetes_send(f, rq, 0, &response, e) < 0 ? not_ready(unit, e) : 0;
+}
+
 int kubernetes_check_health(struct fleet *f, struct err *e)
 {
     if (!settings_have_kubernetes(&f->roster.settings))
         return 0;
     int r = f->self.role == ROLE_SERVER ? kubernetes_check_api(f, &f->self, e) : 0;
+    if (r == 0 && f->self.role == ROLE_SERVER && f->roster.settings.kubernetes.addons)
+        r = check_controller(f, "stead-kube-controller-manager", PORT_KUBE_CONTROLLERS, e)
+                ?: check_controller(f, "stead-kube-scheduler", PORT_KUBE_SCHEDULER, e);
     r = r ?: check_healthz(f, "stead-kubelet", PORT_KUBELET_HEALTH, e);
     return r ?: check_healthz(f, "stead-kube-proxy", PORT_KUBE_PROXY_METRICS, e);
 }

@@ -171,7 +171,7 @@ const char *kubernetes_settings(struct fleet *f, const char *original)
 /* Pods cannot reach the stub of systemd-resolved. They get no swap, so the machine may have some. */
 const char *kubernetes_kubelet_settings(struct fleet *f, const char *original)
 {
-    const bool addons = f->roster.settings.kubernetes.addons;
+    const bool usual = kube_has_addon(&f->roster.settings, ADDON_DOMAIN);
 
     return text_fmt(&f->a,
         "apiVersion: kubelet.config.k8s.io/v1beta1\n"
@@ -183,7 +183,7 @@ const char *kubernetes_kubelet_settings(struct fleet *f, const char *original)
         "authentication: {x509: {clientCAFile: " KUBE_CA_FILE "}}\n"
         "clusterDNS: [\"%s\"]\n"
         "%s%s%s", f->self.address, f->self.address,
-        by_default(original, addons ? "clusterDomain: cluster.local\n" : "clusterDomain: skydns.local\n"),
+        by_default(original, usual ? "clusterDomain: cluster.local\n" : "clusterDomain: skydns.local\n"),
         by_default(original, "failSwapOn: false\n"),
         access(RESOLVED_FILE, F_OK) == 0 ? by_default(original, "resolvConf: " RESOLVED_FILE "\n") : "");
 }

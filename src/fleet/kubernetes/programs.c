@@ -79,6 +79,8 @@ int programs_choose(struct fleet *f, const char *which, const char *source, stru
         return err_say(e, ERR_USAGE,
                        "name Kubernetes by a version such as " KUBE_VERSION
                        ", or by the absolute path of its programs");
+    if (kube_minor(version) < KUBE_MINOR_MIN)
+        return err_say(e, ERR_USAGE, "a fleet needs Kubernetes v1.%d or later", KUBE_MINOR_MIN);
     /* A version keeps its checksums, whichever source it comes from. */
     const bool known = slice_eq_str(json_get_str(s->kubernetes.release, "version"), version);
     s->kubernetes.release =
@@ -150,7 +152,8 @@ static int download(struct fleet *f, const char *key, struct http_download *d, s
                       text_member(&f->a, release, "version"), key);
     d->tries = 3;
     if (release_source_download(d, &http_redirects_download, e) < 0)
-        return err_say(e, ERR_CONFIG, "download %s: %s", d->url, e->msg);
+        return err_say(e, ERR_CONFIG, "download %s: %s%s", d->url, e->msg,
+                       f->stage == STAGE_MEMBER ? "" : "; --kubernetes DIR needs no download");
     return 0;
 }
 
@@ -302,9 +305,10 @@ static int fetch_program(struct fleet *f, const char *name, const struct json *s
 int programs_fetch(struct fleet *f, const void *ctx, struct err *e)
 {
     struct json *release = f->roster.settings.kubernetes.release;
+    const char *version;
 
     if (!programs_are_downloaded(f))
-        return programs_check(f, e);
+        return programs_check(f, e) ?: programs_version(f, f->kubernetes_dir, &version, e);
     int r = json_get(release, "sha256") ? 0 : pin_checksums(f, release, e);
     r = r ?: fleet_make_dir(f->kubernetes_dir, 0755, e);
     for (const struct program *p = programs; r == 0 && p->name; p++)
@@ -348,7 +352,10 @@ int programs_version(struct fleet *f, const char *dir, const char **ret, struct 
     *ret = text_copy(&f->a, slice_of(version, strspn(version, "v.0123456789")));
     if (r < 0)
         return err_wrap(e, r, "%s", command);
-    return kube_minor(*ret) < 0 ? err_say(e, ERR_CONFIG, "'%s' prints no version", command) : 0;
+    if (kube_minor(*ret) < KUBE_MINOR_MIN)
+        return err_say(e, ERR_CONFIG, "'%s' does not print v1.%d or later", command,
+                       KUBE_MINOR_MIN);
+    return 0;
 }
 
 int programs_remove_others(struct fleet *f, struct err *e)

@@ -12,17 +12,18 @@ metadata: {name: "stead:flannel"}
 roleRef: {kind: ClusterRole, name: "stead:flannel"}
 subjects: [{kind: User, name: "stead:flannel"}]
 ---
-# A worker's agent reads kubelet's metrics with kubelet's own certificate.
+# A worker's agent uses kubelet's certificate to read its metrics, and to wait for the pods that it has evicted.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
-metadata: {name: "stead:node-metrics"}
+metadata: {name: "stead:nodes"}
 rules:
 - {apiGroups: [""], resources: [nodes/metrics], verbs: [get]}
+- {apiGroups: [apps], resources: [replicasets, statefulsets], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
-metadata: {name: "stead:node-metrics"}
-roleRef: {kind: ClusterRole, name: "stead:node-metrics"}
+metadata: {name: "stead:nodes"}
+roleRef: {kind: ClusterRole, name: "stead:nodes"}
 subjects: [{kind: Group, name: "system:nodes"}]
 ---
 # Charts name this service as a resolver. The servers list each machine's skydns as its endpoints.

@@ -1,6 +1,7 @@
 # Only a cluster's administrator may ask for more than the "baseline" of the Pod Security Standards. The policy judges whoever writes
 # a pod or a template, so an administrator's chart installs unchanged. The controllers only copy templates that have passed.
-# A namespace that has the label of Pod Security Admission is left to that.
+# A namespace that has the label of Pod Security Admission is left to that. kubelet itself refuses unsafe sysctls, and rkt ignores
+# SELinux labels.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: stead-pod-security}
@@ -64,3 +65,22 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: stead-pod-security}
 spec: {policyName: stead-pod-security, validationActions: [Deny]}
+---
+# kube-proxy would send the connections for a server's etcd or vault to such a service (CVE-2020-8554).
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: stead-external-ips}
+spec:
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: [services]}]
+  validations:
+  - expression: >-
+      size(object.spec.?externalIPs.orValue([])) == 0 || oldObject != null && oldObject.spec == object.spec ||
+      authorizer.group('*').resource('*').check('*').allowed()
+    reason: Forbidden
+    message: only an administrator may use externalIPs
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: stead-external-ips}
+spec: {policyName: stead-external-ips, validationActions: [Deny]}
