@@ -54,8 +54,8 @@ static void services_have_the_families_of_the_pods(void **state)
 
 #define OWNER(kind, controls)                                                                      \
     "\"metadata\": {\"ownerReferences\": [{\"kind\": \"" kind "\", \"controller\": " #controls "}" \
-                                                                                               "]" \
-                                                                                               "}"
+    "]"                                                                                            \
+    "}"
 
 static void a_drain_evicts_what_can_run_elsewhere(void **state)
 {

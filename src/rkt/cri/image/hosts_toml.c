@@ -17,7 +17,7 @@ struct table {
 };
 
 /* Visits the items of a list, or a value that is none. */
-#define each_value(it, v)                                                                          \
+#define each_or_one(it, v)                                                                         \
     for (const struct json *it = (v)->kind == JSON_ARR ? (v)->first : (v); it;                     \
          it = it == (v) ? NULL : it->next)
 
@@ -67,7 +67,7 @@ static bool read_ca(struct table *t, const struct json *v)
     if (!files)
         return false;
     t->host.at.connection.ca_files = files;
-    each_value (it, v) {
+    each_or_one (it, v) {
         if (!(*files++ = path_of(t, it)))
             return false;
     }
@@ -77,7 +77,7 @@ static bool read_ca(struct table *t, const struct json *v)
 
 static bool read_client(struct table *t, const struct json *v)
 {
-    each_value (it, v) {
+    each_or_one (it, v) {
         const bool is_pair = it->kind == JSON_ARR && it->n == 2 && text_of(t, it->last);
         if (!path_of(t, is_pair ? it->first : it))
             return false;
@@ -105,7 +105,7 @@ static bool read_header(struct table *t, const struct json *v)
         return false;
     t->host.at.headers = lines;
     json_each (field, v) {
-        each_value (it, field) {
+        each_or_one (it, field) {
             const char *value = text_of(t, it);
             if (!value || !is_header_name(field->key))
                 return false;
@@ -212,7 +212,7 @@ static int add_table(struct table *t, struct registry_hosts *hosts, struct err *
 
     if (!t->client)
         return hosts_add(hosts, &t->host, e);
-    each_value (it, t->client) {
+    each_or_one (it, t->client) {
         c->client_cert = path_of(t, it->first ?: it);
         c->client_key = it->last ? path_of(t, it->last) : NULL;
         r = r ?: hosts_add(hosts, &t->host, e);
