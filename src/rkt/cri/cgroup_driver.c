@@ -86,6 +86,6 @@ int cgroup_driver_place(enum cgroup_driver driver, const char *parent, const cha
     /* At shutdown, pods end while they still have their network and disks, and after kubelet, which
      * would start them again. */
     word_add(command, "--property=After=network.target local-fs.target");
-    word_add(command, "--property=Before=kubelet.service");
+    word_add(command, "--property=Before=kubelet.service stead-kubelet.service");
     return arena_failed(command->a) ? err_say(e, ERR_LIMIT, "the request is too large") : 0;
 }
