@@ -217,6 +217,7 @@ def test_enable_restores_a_deleted_node_and_restarts_no_other_machine(cluster):
     before = cluster.w.sh(pids), cluster.a.sh("stead kubectl get node a -o jsonpath={.spec.podCIDRs}")
     cluster.a.sh("stead kubectl delete node a; stead kubernetes enable")
     assert (cluster.w.sh(pids), cluster.a.sh("stead kubectl get node a -o jsonpath={.spec.podCIDRs}")) == before
+    wait_for_pods(cluster.a, "far")
 
 
 def is_cordoned(cluster):

@@ -114,9 +114,13 @@ static int enable_node(struct fleet *f, const struct task *t, struct err *e)
 {
     struct json *node = NULL;
 
-    if (kubernetes_node_has_addons(f) && kubernetes_get_own_node(f, &node, e) == 0 &&
-        json_get(json_get(node, "spec"), "podCIDR"))
-        return kubernetes_await_node(f, NULL, e);
+    /* A Node that was deleted needs its status back first. A kubelet that starts before would find
+     * no room on it, and fail its running pods. */
+    if (kubernetes_node_has_addons(f) && kubernetes_get_own_node(f, &node, e) == 0) {
+        const int ready = kubernetes_await_node(f, NULL, e);
+        if (json_get(json_get(node, "spec"), "podCIDR"))
+            return ready;
+    }
     int r = f->self.role == ROLE_WORKER ? enable_agent(f, t, e) : 0;
     r = r ?: restart(f, "stead-flanneld", e) ?: restart(f, "stead-skydns", e);
     for (const struct service *s = services; r == 0 && s->name; s++) {
