@@ -107,7 +107,7 @@ static void report(const struct client *c, const struct json *claim, const char 
     char now[sizeof "2006-01-02T15:04:05Z"] = "";
     struct err e;
 
-    strftime(now, sizeof now, "%FT%TZ", gmtime_r(&(time_t){time(NULL)}, &(struct tm){0}));
+    (void)strftime(now, sizeof now, "%FT%TZ", gmtime_r(&(time_t){time(NULL)}, &(struct tm){0}));
     if (request(c, "POST", path, local_event_for(c->arena, claim, message, now), NULL, &e) < 0)
         log_warn("claims", "cannot create an event", LOG_STR("error", e.msg));
 }

@@ -68,7 +68,7 @@ static void on_ended(uv_async_t *ended)
 
     pthread_join(t->thread, NULL);
     if (--q->threads == 0)
-        malloc_trim(0);
+        (void)malloc_trim(0);
     if (t->result < 0 && !q->csi->stopping)
         log_warn(q->name, "failed", LOG_STR("key", t->key), LOG_STR("error", t->error.msg));
     q->failing -= t->failing;

@@ -18,8 +18,8 @@ struct table {
 
 /* Visits the items of a list, or a value that is none. */
 #define each_or_one(it, v)                                                                         \
-    for (const struct json *it = (v)->kind == JSON_ARR ? (v)->first : (v); it;                     \
-         it = it == (v) ? NULL : it->next)
+    for (const struct json *(it) = (v)->kind == JSON_ARR ? (v)->first : (v); (it);                 \
+         (it) = (it) == (v) ? NULL : (it)->next)
 
 static bool is_word(struct slice text, const char *word)
 {
