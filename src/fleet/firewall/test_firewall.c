@@ -38,13 +38,14 @@ static void each_source_gets_only_its_ports(void **state)
                                .tunnels = {{8472}, 1}};
 
     assert_int_equal(firewall_add_networks(&n.pods, "10.244.0.0/14,fd00:1::/48", NULL), 0);
-    assert_string_equal(open_to(&n, "192.0.2.1"), "2390 2379 2380 8200 8201 443 6443 10250 u8472");
+    assert_string_equal(open_to(&n, "192.0.2.1"),
+                        "2390 2379 2380 8200 8201 443 6443 10250 10257 10259 u8472");
     assert_int_equal(firewall_add_networks(&n.machines, "10.0.0.7/24,10.0.0.0/24,fd00::/64", NULL),
                      0);
     assert_int_equal(firewall_add_networks(&n.clients, "10.9.0.1", NULL), 0);
     assert_string_equal(open_to(&n, "192.0.2.1"), "443");
     assert_string_equal(open_to(&n, "10.9.0.1"), "2390 2379 8200 u53 53 443 6443");
-    assert_string_equal(open_to(&n, "fd00:1::5"), "2379 8200 u53 53 443 6443 10250");
+    assert_string_equal(open_to(&n, "fd00:1::5"), "2379 8200 u53 53 443 6443 10250 10257 10259");
     n.role = ROLE_WORKER;
     assert_string_equal(open_to(&n, "fd00::2"), "2390 u53 53 10250 u8472");
     settings.services = NULL;
