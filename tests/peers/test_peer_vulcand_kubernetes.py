@@ -1,13 +1,15 @@
 """vulcand serves the Ingresses of a real API server that lacks Gateway API, with the rights of dist/kubernetes/vulcand.yaml."""
+import os
 import pathlib
 import subprocess
-from typing import Any
+from typing import Any, Iterator
 
 import pytest
 
 from harness.kube_routes import ingress, metadata
 from harness.kubernetes_server import ApiServer
 from harness.ports import free_ports
+from harness.ring import program
 from harness.vulcand import Vulcand, fetch, new_backend
 from harness.wait import until
 from originals import START_TIMEOUT_S, original
@@ -17,10 +19,19 @@ pytestmark = pytest.mark.slow
 
 MANIFEST = pathlib.Path(__file__).parents[2] / "dist/kubernetes/vulcand.yaml"
 CORE = "/api/v1/namespaces/default"
+SYSTEM = "/api/v1/namespaces/kube-system"
+TOKENS = f"{SYSTEM}/serviceaccounts/vulcand/token"
 INGRESSES = "/apis/networking.k8s.io/v1/namespaces/default/ingresses"
+POD = """#!/usr/bin/env -S unshare --mount sh -e
+mount -t tmpfs none /var/run
+mkdir -p /var/run/secrets/kubernetes.io
+ln -s {volume} /var/run/secrets/kubernetes.io/serviceaccount
+KUBERNETES_SERVICE_HOST=127.0.0.1 KUBERNETES_SERVICE_PORT={port} exec {vulcand} "$@"
+"""
 
 
-def test_ingresses_get_traffic_statuses_and_events(new_backend: Any) -> None:
+@pytest.fixture(scope="module")
+def kube() -> Iterator[ApiServer]:
     kubectl = original("PEER_KUBECTL")
     with ApiServer(original("PEER_KUBE_APISERVER")) as kube:
         kube.etcd.start()
@@ -30,21 +41,60 @@ def test_ingresses_get_traffic_statuses_and_events(new_backend: Any) -> None:
                                "--client-certificate", kube.admin_cert, "--client-key", kube.admin_key],
                               capture_output=True, text=True, env={"HOME": str(kube.dir)}, timeout=START_TIMEOUT_S)
         assert done.stdout.count(" created") == 4 and "GatewayClass" in done.stderr, done
-        token = kube.call("POST", "/api/v1/namespaces/kube-system/serviceaccounts/vulcand/token", {"spec": {}}, 201)
-        (kube.dir / "token").write_text(token["status"]["token"])
-        # The API server refuses an EndpointSlice on loopback.
-        ports = [{"port": 80, "targetPort": int(new_backend(b"web").rsplit(":", 1)[1])}]
-        spec = {"type": "ExternalName", "externalName": "127.0.0.1", "ports": ports}
-        kube.call("POST", f"{CORE}/services", metadata("web") | {"spec": spec}, 201)
-        http, https = free_ports(2)
-        with Vulcand("-kubeAPI", url, "-kubeCaFile", kube.pki.ca, "-kubeTokenFile", kube.dir / "token", "-kubeAddresses", "edge.test",
-                     "-ingressPort", http, "-ingressTLSPort", https) as vulcand:
-            vulcand.start()
-            kube.call("POST", INGRESSES, ingress("a.test", "web"), 201)
-            kube.call("POST", INGRESSES, ingress("b.test", "web", {"server-snippet": "deny all;"}), 201)
-            status = until(lambda: kube.call("GET", f"{INGRESSES}/a.test")["status"]["loadBalancer"], pause=0.1)
-            assert status == {"ingress": [{"hostname": "edge.test"}]}
-            event, = until(lambda: kube.call("GET", f"{CORE}/events?fieldSelector=involvedObject.name=b.test")["items"], pause=0.1)
-            assert "server-snippet" in event["message"]
-            assert [fetch(http, headers={"Host": host}).status for host in ("a.test", "b.test")] == [200, 503]
-            assert "error=" not in vulcand.log and vulcand.stop() == 0
+        yield kube
+
+
+def test_ingresses_get_traffic_statuses_and_events(kube: ApiServer, new_backend: Any) -> None:
+    token = kube.call("POST", TOKENS, {"spec": {}}, 201)
+    (kube.dir / "token").write_text(token["status"]["token"])
+    # The API server refuses an EndpointSlice on loopback.
+    ports = [{"port": 80, "targetPort": int(new_backend(b"web").rsplit(":", 1)[1])}]
+    spec = {"type": "ExternalName", "externalName": "127.0.0.1", "ports": ports}
+    kube.call("POST", f"{CORE}/services", metadata("web") | {"spec": spec}, 201)
+    http, https = free_ports(2)
+    with Vulcand("-kubeAPI", f"https://127.0.0.1:{kube.port}", "-kubeCaFile", kube.pki.ca, "-kubeTokenFile", kube.dir / "token",
+                 "-kubeAddresses", "edge.test", "-ingressPort", http, "-ingressTLSPort", https) as vulcand:
+        vulcand.start()
+        kube.call("POST", INGRESSES, ingress("a.test", "web"), 201)
+        kube.call("POST", INGRESSES, ingress("b.test", "web", {"server-snippet": "deny all;"}), 201)
+        status = until(lambda: kube.call("GET", f"{INGRESSES}/a.test")["status"]["loadBalancer"], pause=0.1)
+        assert status == {"ingress": [{"hostname": "edge.test"}]}
+        event, = until(lambda: kube.call("GET", f"{CORE}/events?fieldSelector=involvedObject.name=b.test")["items"], pause=0.1)
+        assert "server-snippet" in event["message"]
+        assert [fetch(http, headers={"Host": host}).status for host in ("a.test", "b.test")] == [200, 503]
+        assert "error=" not in vulcand.log and vulcand.stop() == 0
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="a mount namespace needs root")
+def test_in_cluster_follows_a_rotated_token(kube: ApiServer, tmp_path: pathlib.Path) -> None:
+    def project(name: str) -> None:
+        """Swaps the volume's files as the kubelet does. The token is valid as long as the Secret of that name exists."""
+        kube.call("POST", f"{SYSTEM}/secrets", {"metadata": {"name": name}}, 201)
+        token = kube.call("POST", TOKENS, {"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Secret", "name": name}}}, 201)
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "token").write_text(token["status"]["token"])
+        (tmp_path / name / "ca.crt").write_text(kube.pki.ca.read_text())
+        (tmp_path / "..next").symlink_to(name)
+        (tmp_path / "..next").rename(tmp_path / "..data")
+
+    def expect_served(host: str) -> None:
+        kube.call("POST", INGRESSES, ingress(host, "web", {"permanent-redirect": "https://x.test/"}), 201)
+        until(lambda: kube.call("GET", f"{INGRESSES}/{host}")["status"]["loadBalancer"], pause=0.1)
+        assert fetch(http, headers={"Host": host}).status == 301
+    project("first")
+    for name in "token", "ca.crt":
+        (tmp_path / name).symlink_to(f"..data/{name}")
+    pod, (http, https) = tmp_path / "pod", free_ports(2)
+    pod.write_text(POD.format(volume=tmp_path, port=kube.port, vulcand=program("vulcand")))
+    pod.chmod(0o700)
+    with Vulcand("-kubeAPI", "in-cluster", "-kubeAddresses", "edge.test", "-ingressPort", http, "-ingressTLSPort", https, binary=pod) as vulcand:
+        vulcand.start()
+        expect_served("before.test")
+        project("second")
+        kube.call("DELETE", f"{SYSTEM}/secrets/first")
+        kube.kill()  # This ends the watches, and empties the cache of valid tokens.
+        kube.start(START_TIMEOUT_S)
+        review = {"spec": {"token": (tmp_path / "first/token").read_text()}}
+        assert "invalidated" in kube.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review, 201)["status"]["error"]
+        expect_served("after.test")
+        assert vulcand.stop() == 0

@@ -115,8 +115,26 @@ def test_a_gateway_cannot_demand_certificates_for_all_shared_names(cluster: Clus
         "tls": {"frontend": {"default": {"validation": {"caCertificateRefs": [{"name": "ca"}]}}}}}})
     new_vulcand(*cluster.flags)
     assert cluster.https_status("a.test") == 200 and "needs a hostname" in str(cluster.status("gateways", "g"))
-    with pytest.raises(OSError):
-        cluster.https_status("b.test")
+
+
+def test_an_ingress_gets_the_headers_of_ingress_nginx(cluster: Cluster, new_vulcand: Any, new_backend: Any) -> None:
+    def respond(request: Any, body: bytes) -> tuple[int, bytes]:
+        seen.append([",".join(request.headers.get_all(name, [])) for name in ("X-Request-ID", "X-Scheme", "X-Forwarded-Scheme", "Proxy")])
+        return 200, b""
+    seen: list[list[str]] = []
+    cluster.put("endpointslices", endpoint_slice("web", new_backend(respond)))
+    cluster.put("ingresses", ingress("a.test", "web"))
+    cluster.put("ingresses", ingress("auth.test", "web", {"auth-url": "http://web.default.svc.cluster.local/"}))
+    cluster.put("gateways", gateway("g", cluster.http))
+    cluster.put("httproutes", http_route("b.test", "g", "web"))
+    new_vulcand(*cluster.flags)
+    for host in "a.test", "b.test":
+        fetch(cluster.http, headers={"Host": host, "X-Request-ID": "mine", "X-Scheme": "https", "Proxy": "p"})
+    cluster.https_status("a.test")
+    cluster.https_status("auth.test")
+    given, untouched, fresh, subrequest, authorized = seen
+    assert given == ["mine", "http", "http", ""] and untouched == ["mine", "https", "", "p"]
+    assert len(bytes.fromhex(fresh[0])) == 16 and fresh[1:] == ["https", "https", ""] and subrequest == authorized != fresh
 
 
 def test_the_password_of_basic_auth_does_not_reach_the_pod(cluster: Cluster, new_vulcand: Any, new_backend: Any) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from harness.kube_routes import gateway, http_route, ingress, tls_secret
+from harness.kube_routes import endpoint_slice, gateway, http_route, ingress, service, tls_secret
 from harness.pki import Pki
 from harness.ports import free_port
 from harness.server import inherited_environment
@@ -102,8 +102,10 @@ def test_refused_keys_are_logged_once(new_vulcand: Any, fresh: Any) -> None:
 
 def test_a_socket_passes_between_listeners(new_vulcand: Any, new_backend: Any, cluster: Cluster) -> None:
     cluster.put("ingresses", ingress("a.test", "web"))
+    cluster.put("services", service("ok"))
+    cluster.put("endpointslices", endpoint_slice("ok", new_backend()))
+    cluster.put("ingresses", ingress("127.0.0.1", "ok"))
     v = new_vulcand(*cluster.flags, "-workers", 2)
-    v.route("stored", 'Host("127.0.0.1")', new_backend())
     with load(cluster.http) as more:
         v.put("listeners", Id="l", Protocol="http", Scope='Host("127.0.0.1")', Address={"Network": "tcp", "Address": f"127.0.0.1:{cluster.http}"})
         more()

@@ -12,6 +12,7 @@
 #include "crypto/x509/issue.h"
 #include "crypto/x509/read.h"
 #include "vulcand/certs/internal.h"
+#include "vulcand/model/key.h"
 
 #define AUTHORITIES_NAMED_MAX 64 /* to a client, because the list has to fit into 64 KiB */
 #define DAY_S                 INT64_C(86400)
@@ -156,7 +157,7 @@ static void host_free(struct certs *c, struct host *h)
 static void host_update(struct certs *c, struct host *h)
 {
     if (!h->pair.leaf && !h->is_default && !h->is_strict && !h->n_limits && !h->n_locals &&
-        !h->auth.mode) {
+        !h->auth.mode && !h->reserves_names) {
         host_free(c, map_remove(&c->hosts, slice_str(h->id)));
         return;
     }
@@ -231,7 +232,8 @@ static struct client_auth client_auth_new(enum certs_client_mode mode, struct sl
     if (mode == CERTS_CLIENT_NONE)
         return (struct client_auth){0};
     cleanup_x509_chain STACK_OF(X509) *cas = ca_pem.n ? x509_read_chain_pem(ca_pem) : NULL;
-    struct client_auth auth = {mode, X509_STORE_new(), sk_X509_NAME_new_null()};
+    struct client_auth auth = {mode, .store = X509_STORE_new(),
+                               .authorities = sk_X509_NAME_new_null()};
 
     if (!auth.store || !auth.authorities)
         abort(); /* out of memory */
@@ -277,7 +279,10 @@ void certs_configure(struct certs *c, const char *host, const struct certs_setti
     c->n_local += settings->locals.n - h->n_locals;
     clear_settings(h);
     h->is_strict = settings->is_strict;
+    h->reserves_names = settings->reserves_names;
     h->auth = auth;
+    h->auth.is_kube = model_id_is_kube(slice_str(host));
+    h->auth.is_shared = h->auth.is_kube && settings->locals.n && *settings->locals.items[0] == ':';
     h->is_default = settings->is_default;
     h->n_limits = settings->names.n;
     h->limits = xcalloc(h->n_limits + 1, sizeof *h->limits);

@@ -42,7 +42,8 @@ enum certs_client_mode {
 };
 struct certs_settings {
     bool is_default;
-    bool is_strict; /* Requests for it must come on connections whose handshake chose it. */
+    bool reserves_names; /* against Kubernetes, even while it waits for its certificate */
+    bool is_strict;      /* Requests for it must come on connections whose handshake chose it. */
     /* If there are any, they replace all other names of the host. Each is "a.test", "*.a.test" (one
      * or more labels) or "*". */
     struct model_strings names;
@@ -81,16 +82,23 @@ void certs_attach(struct certs *c, SSL_CTX *ctx);
 /* Returns whether the handshake responds to a tls-alpn-01 challenge (RFC 8737, section 3). */
 bool certs_is_challenge(const SSL *ssl);
 
+/* Returns whether a host reserves a server name at a local address, by its settings or its
+ * certificate. The name "" belongs to the host whose certificate it gets. */
+bool certs_is_reserved(struct certs *c, const char *name, const char *local_ip,
+                       uint16_t local_port);
+
 #define CERTS_RESPONSE_MAX 256 /* bytes; Let's Encrypt's key authorizations have 87 */
 /* Returns whether the path is that of a pending http-01 challenge (RFC 8555, section 8.3), and then
  * gives the response's body as a string. */
 bool certs_http_challenge(struct certs *c, struct slice path, char ret[static CERTS_RESPONSE_MAX]);
 
 /* Judges a request for a host, without its port, after the handshake. ssl is NULL for plain HTTP.
+ * A stored host's ClientAuth holds for every route. That of Kubernetes holds only for the routes
+ * that name its host, so route_host is such an id or "".
  * Returns 0 if it may pass, 421 if the handshake followed other rules than the host's present ones,
  * or 403. *ret_subject is that of a verified client (RFC 2253) or empty, and lasts as long as ssl.
  */
-int certs_check_client(struct certs *c, const SSL *ssl, struct slice host,
+int certs_check_client(struct certs *c, const SSL *ssl, struct slice host, const char *route_host,
                        struct slice *ret_subject);
 
 #endif

@@ -86,17 +86,21 @@ static bool is_better(const struct host *a, const struct host *b, const struct w
     return (lead ?: strcmp(b->id, a->id)) > 0;
 }
 
+/* A certificate's wildcard stands for one label, and one of Names for any number. */
+static bool reaches(const struct host *h, const struct wanted *w, const char *suffix)
+{
+    return h->n_limits || (*suffix && suffix <= next_suffix(w->name));
+}
+
 static const struct host *holder(const struct certs *c, const struct wanted *w, const char *suffix)
 {
-    /* A certificate's wildcard stands for one label, and one of Names for any number. */
-    const bool is_near = *suffix && suffix <= next_suffix(w->name);
     const struct host *best = NULL;
 
     for (int scope = 0; scope < SCOPES; scope++) {
         const struct host *h = NULL;
 
         for (const struct name *n = holders(c, w, suffix, scope); n; n = n->next_holder)
-            if (n->host->pair.leaf && (is_near || n->host->n_limits) &&
+            if (n->host->pair.leaf && reaches(n->host, w, suffix) &&
                 (!h || is_better(n->host, h, w, n->text)))
                 h = n->host;
         if (h && (!best || merit(h, best, w) > 0))
@@ -163,6 +167,36 @@ bool certs_covers(const struct certs *c, const char *name, const char *except_ho
     return false;
 }
 
+bool certs_is_reserved(struct certs *c, const char *name, const char *local_ip, uint16_t local_port)
+{
+    char local[LOCAL_CHARS] = "";
+    struct wanted w;
+    struct ip ip;
+
+    if (ip_parse(slice_str(local_ip), &ip) == 0)
+        local_write(ip, local_port, local);
+    wanted_init(&w, slice_str(name), local);
+    CERTS_READ(c);
+    for (const char *suffix = w.name; suffix; suffix = next_suffix(suffix))
+        for (int scope = 0; scope < SCOPES; scope++)
+            for (const struct name *n = holders(c, &w, suffix, scope); n; n = n->next_holder)
+                if (n->host->reserves_names && reaches(n->host, &w, suffix))
+                    return true;
+    const struct host *h = *w.name ? NULL : choose_certificate(c, &w);
+
+    return h && h->reserves_names;
+}
+
+/* Returns whether a Gateway has the name at its own address, where only its routes are served. */
+static bool is_gateway_address(const struct certs *c, const struct wanted *w)
+{
+    for (const char *suffix = w->name; suffix; suffix = next_suffix(suffix))
+        for (const struct name *n = holders(c, w, suffix, 0); n; n = n->next_holder)
+            if (!is_stored(n->host))
+                return true;
+    return false;
+}
+
 static bool is_stricter(const struct host *a, const struct host *b)
 {
     int lead = is_stored(a) - is_stored(b);
@@ -171,21 +205,32 @@ static bool is_stricter(const struct host *a, const struct host *b)
     return (lead ?: strcmp(b->id, a->id)) > 0;
 }
 
-/* No object of Kubernetes can weaken what a stored host demands, however specific it is. */
+/* Kubernetes' demand is that for the most specific name that anyone has, so a wildcard does not
+ * reach the names of others. It cannot weaken what a stored host demands, however specific it is.
+ */
 const struct client_auth *choose_client_auth(const struct certs *c, const struct wanted *w)
 {
+    const bool is_own = is_gateway_address(c, w);
     const struct host *found = NULL;
+    bool is_taken = false;
 
-    for (const char *suffix = w->name; suffix; suffix = next_suffix(suffix))
+    for (const char *suffix = w->name; suffix; suffix = next_suffix(suffix)) {
+        const bool was_taken = is_taken;
+
         for (int scope = 0; scope < SCOPES; scope++) {
+            const struct name *first = holders(c, w, suffix, scope);
             const struct host *h = NULL;
 
-            for (const struct name *n = holders(c, w, suffix, scope); n; n = n->next_holder)
+            for (const struct name *n = first; n; n = n->next_holder)
                 if (n->is_configured && n->host->auth.mode && (!h || is_stricter(n->host, h)))
                     h = n->host;
             if (h && is_stored(h))
                 return &h->auth;
-            found = found ?: h;
+            if (first && !was_taken && (scope == 0 || !is_own)) {
+                found = found ?: h;
+                is_taken = true;
+            }
         }
+    }
     return found ? &found->auth : NULL;
 }

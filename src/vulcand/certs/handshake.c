@@ -71,10 +71,11 @@ static int accept_any_client(int is_verified, X509_STORE_CTX *ctx)
 
 static bool ask_for_certificate(SSL *ssl, const struct client_auth *auth)
 {
-    SSL_set_verify(ssl,
-                   SSL_VERIFY_PEER |
-                       (auth->mode == CERTS_CLIENT_REQUIRE ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
-                   auth->mode == CERTS_CLIENT_REQUEST ? accept_any_client : NULL);
+    const enum certs_client_mode mode = auth->is_shared ? CERTS_CLIENT_REQUEST : auth->mode;
+
+    SSL_set_verify(
+        ssl, SSL_VERIFY_PEER | (mode == CERTS_CLIENT_REQUIRE ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0),
+        mode == CERTS_CLIENT_REQUEST ? accept_any_client : NULL);
     SSL_set_client_CA_list(ssl, SSL_dup_CA_list(auth->authorities));
     return SSL_set1_verify_cert_store(ssl, auth->store) &&
            SSL_set_session_id_context(ssl, auth->id, sizeof auth->id);
@@ -146,7 +147,7 @@ static bool is_misdirected(struct certs *c, const SSL *ssl, struct slice host)
     return h && h->is_strict && h != choose(c, ssl);
 }
 
-int certs_check_client(struct certs *c, const SSL *ssl, struct slice host,
+int certs_check_client(struct certs *c, const SSL *ssl, struct slice host, const char *route_host,
                        struct slice *ret_subject)
 {
     struct wanted w;
@@ -155,11 +156,19 @@ int certs_check_client(struct certs *c, const SSL *ssl, struct slice host,
     *ret_subject = SLICE_EMPTY;
     if (ssl && c->n_strict && is_misdirected(c, ssl, host))
         return 421;
-    if (!c->n_guarded)
+    if (!c->n_guarded && !*route_host)
         return 0;
     CERTS_READ(c);
     wanted_init(&w, host, ssl ? local_address(c, ssl) : "");
     const struct client_auth *auth = choose_client_auth(c, &w);
+    const struct host *own = map_get(&c->hosts, slice_str(route_host));
+    const bool is_own = own && auth && memcmp(own->auth.id, auth->id, sizeof auth->id) == 0;
+
+    /* The handshake follows the rules of another host, which prove nothing to this route. */
+    if (*route_host && !is_own && (!own || own->auth.mode == CERTS_CLIENT_REQUIRE))
+        return 403;
+    if (auth && auth->is_kube && !is_own)
+        return 0;
     const int anonymous = auth && auth->mode == CERTS_CLIENT_REQUIRE ? 403 : 0;
 
     if (!auth || !ssl)

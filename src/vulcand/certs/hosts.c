@@ -323,13 +323,15 @@ static void host_free(struct host *host)
     free(host);
 }
 
-static struct host *configure(struct hosts *h, const char *name, const struct model_host *s)
+static struct host *configure(struct hosts *h, const char *name, const struct model_host *s,
+                              bool is_stored)
 {
     static const enum certs_client_mode modes[] = {[MODEL_CLIENT_REQUIRE] = CERTS_CLIENT_REQUIRE,
                                                    [MODEL_CLIENT_OPTIONAL] = CERTS_CLIENT_OPTIONAL,
                                                    [MODEL_CLIENT_REQUEST] = CERTS_CLIENT_REQUEST};
     const struct certs_settings settings = {
         .is_default = s->is_default,
+        .reserves_names = is_stored,
         .is_strict = s->is_strict,
         .names = s->names,
         .locals = s->locals,
@@ -353,7 +355,7 @@ static struct host *configure(struct hosts *h, const char *name, const struct mo
 
 void hosts_configure_issued(struct hosts *h, const char *name, const struct model_host *settings)
 {
-    configure(h, name, settings);
+    configure(h, name, settings, false);
 }
 
 int hosts_install_issued(struct hosts *h, const char *name, const struct model_key_pair *pair,
@@ -368,7 +370,8 @@ void hosts_changed(struct hosts *h, const char *name, const struct model_object 
 
     if (!o)
         certs_remove(h->certs, name); /* No worker may find it without its Names. */
-    struct host *host = configure(h, name, o ? &o->host : &deleted);
+    struct host *host =
+        configure(h, name, o ? &o->host : &deleted, o && !model_id_is_kube(slice_str(name)));
 
     follow_vault_settings(h, host);
     follow_key_pair(h, host);

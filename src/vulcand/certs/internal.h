@@ -31,6 +31,8 @@ struct key_pair {
 
 struct client_auth {
     enum certs_client_mode mode;
+    bool is_kube;
+    bool is_shared; /* Other tenants may serve its names too, so it fails no handshake. */
     X509_STORE *store;
     STACK_OF(X509_NAME) * authorities;
     uint8_t id[SHA256_BYTES]; /* A TLS session is bound to this digest of the mode and the CAs. */
@@ -38,7 +40,7 @@ struct client_auth {
 
 struct host {
     char *id;
-    bool is_default, is_strict;
+    bool is_default, is_strict, reserves_names;
     struct key_pair pair;    /* all NULL while it has none */
     char **limits, **locals; /* its Names and Local */
     size_t n_limits, n_locals;

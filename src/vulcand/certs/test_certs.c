@@ -91,7 +91,7 @@ static bool shake(const char *name, struct slice client_pem)
 
 static int check(const char *host)
 {
-    return certs_check_client(certs, server, slice_str(host), &subject);
+    return certs_check_client(certs, server, slice_str(host), "", &subject);
 }
 
 static void the_most_specific_valid_certificate_is_chosen(void **state)
@@ -216,6 +216,42 @@ static void a_strict_host_needs_its_own_connection(void **state)
     assert_int_equal(check("b.own.test"), 421);
 }
 
+static void a_gateway_asks_only_for_the_names_that_it_has(void **state)
+{
+    static const struct {
+        const char *name, *local;
+        enum certs_client_mode mode;
+    } cases[] = {
+        {"a.test", "10.0.0.2:443", CERTS_CLIENT_REQUEST},
+        {"a.test", "10.0.0.2:8443", CERTS_CLIENT_NONE},
+        {"ingress.test", "10.0.0.2:443", CERTS_CLIENT_NONE},
+        {"stored.test", "10.0.0.2:443", CERTS_CLIENT_NONE},
+        {"a.test", "10.0.0.1:443", CERTS_CLIENT_REQUIRE},
+        {"ingress.test", "10.0.0.1:443", CERTS_CLIENT_REQUIRE},
+        {"a.test", "10.0.0.3:443", CERTS_CLIENT_NONE},
+    };
+    struct wanted w;
+
+    CONFIGURE("stored.test", .reserves_names = true);
+    CONFIGURE("k8s:ingress", .names = ONE("ingress.test"), .locals = ONE(":443"));
+    CONFIGURE("k8s:shared", .names = ONE("*.test"), .locals = ONE(":443"),
+              .client_mode = CERTS_CLIENT_REQUEST);
+    CONFIGURE("k8s:own", .names = ONE("*"), .locals = ONE("10.0.0.1:443"),
+              .client_mode = CERTS_CLIENT_REQUIRE);
+    CONFIGURE("k8s:open", .names = ONE("*"), .locals = ONE("10.0.0.3:443"));
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        wanted_init(&w, slice_str(cases[i].name), cases[i].local);
+        const struct client_auth *auth = choose_client_auth(certs, &w);
+
+        assert_int_equal(auth ? auth->mode : CERTS_CLIENT_NONE, cases[i].mode);
+    }
+}
+
+static void a_route_whose_host_is_missing_is_closed(void **state)
+{
+    assert_int_equal(certs_check_client(certs, NULL, SLICE_LIT("a"), "k8s:gone", &subject), 403);
+}
+
 static void an_invalid_guard_locks_its_names(void **state)
 {
     lockout_update(certs, "a.test", SLICE_LIT("{\"Settings\":{\"ClientAuth\":"));
@@ -241,6 +277,8 @@ int main(void)
         BOTH_VERSIONS(each_mode_lets_its_clients_in),
         BOTH_VERSIONS(client_auth_holds_across_names_sessions_and_changes),
         TEST(a_strict_host_needs_its_own_connection),
+        TEST(a_gateway_asks_only_for_the_names_that_it_has),
+        TEST(a_route_whose_host_is_missing_is_closed),
         TEST(an_invalid_guard_locks_its_names),
     };
 

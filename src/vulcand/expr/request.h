@@ -15,6 +15,9 @@ struct request_tls {
     bool is_resumed;
 };
 
+/* Where a route comes from. */
+enum route_source { ROUTE_STORED = 1, ROUTE_KUBE = 2 };
+
 struct request_view {
     struct slice method;
     struct slice host;  /* Host or :authority as it was sent, with its port */
@@ -29,7 +32,8 @@ struct request_view {
     /* What the client connected to, written as client_ip is. It is NULL or "" on a Unix socket. */
     const char *local_ip;
     uint16_t local_port;
-    bool was_https; /* A trusted proxy has received it over TLS. Only dispatch sets this. */
+    uint8_t hidden_sources; /* the set of those whose routes it must not take */
+    bool was_https;         /* A trusted proxy has received it over TLS. Only dispatch sets this. */
 };
 
 /* Returns the value of the first field of that name, in any case. p is NULL if there is none. */

@@ -223,7 +223,7 @@ static void try_entry(struct search *s, struct router_entry *entry)
 {
     const struct router_entry *best = s->result.entry;
 
-    if (best && loses_to(entry, best))
+    if ((entry->source & s->in->request->hidden_sources) || (best && loses_to(entry, best)))
         return;
     int r = route_match(entry->route, s->in);
     s->result.n_tried++;

@@ -22,6 +22,7 @@ struct router_entry {
     struct route *route;
     const char *name;
     void *value;
+    enum route_source source;
     const int64_t *priority; /* Its numbers are compared in order, and missing ones are 0. */
     size_t n_priority;
     uint64_t specificity;     /* the route's, or 0 for the original's order */

@@ -36,7 +36,7 @@ struct action {
 };
 /* actions.c: returns the type of the frontends at a listener. */
 const char *listener_traffic(const struct json *listener);
-/* Fills an empty draft. Returns NULL, or why the rule cannot be served. */
+/* Fills a draft. Returns NULL, or why the rule cannot be served. */
 const char *action_draft(struct task *t, const struct action *x, struct json *draft);
 /* Only checks the references of a rule. */
 void action_resolve(struct task *t, const struct json *rule, struct json *verdict);

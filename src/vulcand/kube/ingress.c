@@ -127,6 +127,8 @@ void ingress_rule(struct task *t)
             location_serve(t, notes, host, path, position++);
         if (backend)
             location_serve(t, notes, host, fallback, 0);
+        else if (!json_get_bool(notes, "canary", false))
+            location_close_rest(t, rule);
         location_serve_redirects(t, notes, host);
     }
     if (backend && !tree_count(t->object, "spec.rules"))

@@ -23,6 +23,8 @@ struct location {
  * Of equal paths, that with the lower position is served. */
 void location_serve(struct task *t, const struct json *notes, const char *host,
                     const struct json *path, size_t position);
+/* Responds with 404 where a rule's host would otherwise fall to the routes without a host. */
+void location_close_rest(struct task *t, const struct json *rule);
 /* Serves the redirects that annotations ask for beside the paths of a host. */
 void location_serve_redirects(struct task *t, const struct json *notes, const char *host);
 

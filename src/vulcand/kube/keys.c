@@ -48,18 +48,23 @@ const char *listener_put(struct task *t, const char *local, const char *protocol
     return key_put(t, FORMAT(t->a, "listeners/%s", listener_id(t, local, protocol)), listener);
 }
 
+/* The hosts of Ingresses, which no object's rule puts, differ from those of Gateways. */
+const char *host_id(struct task *t, const char *name, const char *local, const char *secret)
+{
+    return FORMAT(t->a, "k8s:%s:%s", name,
+                  tree_hash(t->a, json_fmt(t->a, "%s %s %d", local, secret, !t->object)));
+}
+
 const char *host_put(struct task *t, const char *name, const char *local, const char *secret,
                      struct json *settings)
 {
-    const char *hash = tree_hash(t->a, json_fmt(t->a, "%s %s %d", local, secret, !t->object));
-
     tree_append(t->a, settings, "Names", json_cstr(t->a, *name ? name : "*"));
     tree_append(t->a, settings, "Local", json_cstr(t->a, local));
     if (*secret)
         SET(t->a, settings, M("KeyPair", secret_key_pair(t, task_get(t, SECRET, secret))));
     else
         SET(t->a, settings, M("AutoCert", json_obj(t->a)));
-    return key_put(t, FORMAT(t->a, "hosts/k8s:%s:%s/host", name, hash),
+    return key_put(t, FORMAT(t->a, "hosts/%s/host", host_id(t, name, local, secret)),
                    OBJECT(t->a, M("Settings", settings)));
 }
 

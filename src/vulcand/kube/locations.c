@@ -211,6 +211,23 @@ void location_serve(struct task *t, const struct json *notes, const char *host,
         status_warn(t, "NotServed", FORMAT(t->a, "%s%s: %s", host, l.path, problem));
 }
 
+/* The rank is just above that of routes without a host. An Ingress for one path, such as
+ * cert-manager's, must not hide the HTTPRoutes of its host. */
+void location_close_rest(struct task *t, const struct json *rule)
+{
+    const char *host = tree_text(rule, "host");
+    const unsigned ports[] = {t->conf->http_port, t->conf->https_port};
+
+    if (!*host || task_is_spent(t))
+        return;
+    tree_each (path, rule, "http.paths")
+        if (tree_is(path, "path", "/") && !tree_is(path, "pathType", "Exact"))
+            return;
+    for (size_t i = 0; i < ARRAY_LEN(ports); i++)
+        (void)frontend_put(t, 0, route_on(t, ports[i], host), &(struct rank){false, "", "*"},
+                           draft_responding(t, "http", 404));
+}
+
 void location_serve_redirects(struct task *t, const struct json *notes, const char *host)
 {
     const char *problem = NULL;

@@ -134,7 +134,8 @@ const char *nginx_draft(struct task *t, const struct location *l, struct json *d
                                tree_number(notes, "proxy-send-timeout", 0));
     const int64_t tries = tree_number(notes, "proxy-next-upstream-tries", 0) ?: MODEL_ATTEMPTS_MAX;
 
-    SET(t->a, draft, M("Type", "http"), FLAG("Settings.PassHostHeader", true),
+    SET(t->a, draft, M("Type", "http"), FLAG("IsIngress", true),
+        FLAG("Settings.PassHostHeader", true),
         FLAG("Settings.Stream", !json_get_bool(notes, "proxy-request-buffering", true)),
         M("Settings.Limits.MaxBodyBytes", tree_at(notes, "proxy-body-size")),
         M("Settings.Limits.MaxMemBodyBytes", tree_at(notes, "client-body-buffer-size")));

@@ -84,11 +84,20 @@ static const char *match_fields(struct task *t, const char *route, const struct 
     return route;
 }
 
+/* Returns the host that says which clients a listener takes, or NULL if it takes all. */
+static const char *client_auth_host(struct task *t, const struct json *listener, const char *local)
+{
+    if (!tree_at(listener, "tls.mode"))
+        return NULL;
+    return host_id(t, tree_text(listener, "hostname"), local,
+                   tree_string(tree_first(listener, "tls.secrets")));
+}
+
 /* A rule that cannot be served responds with 500, because its filter may have been a guard. */
 static const char *serve_match(struct task *t, const struct action *x, size_t index,
-                               const char *route, struct rank rank)
+                               const char *local, const char *route, struct rank rank)
 {
-    struct json *draft = json_obj(t->a);
+    struct json *draft = OBJECT(t->a, M("ClientAuthHost", client_auth_host(t, x->listener, local)));
 
     if (t->type == HTTP_ROUTE)
         route = match_path(t, route, x->match, &rank);
@@ -127,7 +136,7 @@ static void serve_host(struct task *t, struct attachment *at, const char *local,
         at->action.rule = rule;
         json_each (match, matches) {
             at->action.match = match;
-            const char *problem = serve_match(t, &at->action, index, route, rank);
+            const char *problem = serve_match(t, &at->action, index, local, route, rank);
 
             if (problem && !at->problem)
                 at->problem = FORMAT(t->a, "Dropped Rule spec.rules[%zu]: %s", index, problem);

@@ -121,6 +121,7 @@ const char *key_put(struct task *t, const char *key, const struct json *value);
 /*  protocol is that of vulcand's listener, or "tcps" for one that terminates TLS. */
 const char *listener_id(struct task *t, const char *local, const char *protocol);
 const char *listener_put(struct task *t, const char *local, const char *protocol);
+const char *host_id(struct task *t, const char *name, const char *local, const char *secret);
 /* Puts the certificate of a Secret, or else one from ACME, for a host name or "" at a local
  * address. settings has the host's other settings, and is changed. */
 const char *host_put(struct task *t, const char *name, const char *local, const char *secret,

@@ -51,6 +51,28 @@ static void the_most_specific_path_wins(void **state)
     assert_false(has(world.writes, "events", ""));
 }
 
+static void a_host_does_not_fall_to_rules_without_one(void **state)
+{
+    ingress("a/any", "", RULE("", "Prefix", "/any", "two"));
+    ingress("a/default", "", "defaultBackend: " BACKEND("two"));
+    ingress("a/i", "", RULE("h", "Exact", "/", "one"));
+    ingress("a/wildcard", "", RULE("*.test", "Prefix", "/a", "one"));
+    ingress("a/canary", N "canary: 'true'", RULE("other", "Prefix", "/a", "one"));
+    EXPECT("GET h /", "one /");
+    EXPECT("GET h /any", "404");
+    EXPECT("GET h /x", "404");
+    EXPECT("GET x.test /any", "404");
+    EXPECT("GET other /any", "two /any");
+    object(GATEWAY, "b/g",
+           "spec: {gatewayClassName: ours, listeners: [{name: l, protocol: HTTP, port: 80}]}");
+    object(HTTP_ROUTE, "b/r",
+           "spec: {parentRefs: [{name: g}], hostnames: ['*.test'], "
+           "rules: [{backendRefs: [{name: three, port: 80}]}]}");
+    EXPECT("GET x.test /any", "three /any");
+    object(INGRESS, "a/i", NULL);
+    EXPECT("GET h /x", "two /x");
+}
+
 static void annotations_decide_the_response(void **state)
 {
     static const struct {
@@ -197,6 +219,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(only_our_classes_are_served),
         TEST(the_most_specific_path_wins),
+        TEST(a_host_does_not_fall_to_rules_without_one),
         TEST(annotations_decide_the_response),
         TEST(annotations_become_settings),
         TEST(some_annotations_reach_the_whole_host),

@@ -49,6 +49,8 @@ const struct field frontend_fields[] = {
     FIELD("BackendId", STRING, frontend.backend_id),
     EXTRA("Backends", LIST, frontend.targets, POINTS_TO(struct model_target, target_fields)),
     EXTRA("Priority", INTS, frontend.priority),
+    EXTRA("IsIngress", BOOL, frontend.is_ingress),
+    EXTRA("ClientAuthHost", STRING, frontend.client_auth_host),
     GROUP("Settings", settings),
     {0}};
 
@@ -168,6 +170,8 @@ int frontend_check(struct model_object *o, struct err *e)
                         f->failover_predicate);
     if (!text_is_field_value(slice_str(f->hostname)))
         return err_set(e, ERR_MALFORMED, "Hostname has a control character");
+    if ((f->is_ingress || f->client_auth_host[0]) && !model_id_is_kube(slice_str(o->id)))
+        return err_set(e, ERR_MALFORMED, "IsIngress and ClientAuthHost belong to Kubernetes");
     if (f->retry && f->failover_predicate[0])
         return err_set(e, ERR_MALFORMED, "set either Retry or FailoverPredicate");
     if ((f->retry && retry_check(f->retry, e) < 0) ||

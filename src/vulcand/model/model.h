@@ -136,6 +136,9 @@ struct model_frontend {
     const char *failover_predicate; /* It may be invalid if stream is set, which disables it. */
     const char *hostname;
     bool trust_forward_header, pass_host_header, stream;
+    /* These two are for Kubernetes only. */
+    bool is_ingress;              /* Requests get the fields that ingress-nginx adds. */
+    const char *client_auth_host; /* the id of the host whose ClientAuth guards it, or "" */
     int64_t stream_flush_interval_ns;
 };
 

@@ -134,7 +134,7 @@ static enum client_state start_tunnel(struct client *c, enum model_traffic traff
 
     list_del(&c->in_idle);
     if (c->channel.ssl &&
-        certs_check_client(p->certs, c->channel.ssl, slice_str(name), &subject) != 0)
+        certs_check_client(p->certs, c->channel.ssl, slice_str(name), "", &subject) != 0)
         return CLIENT_RESET;
     if (!proxy_find_memory(p)) {
         if (proxy_may_warn(p))
@@ -428,6 +428,7 @@ struct request_view peer_view(struct peer *peer)
                                  .client_port = ends->source_port,
                                  .local_ip = peer->local_ip,
                                  .local_port = peer->local_port,
+                                 .hidden_sources = listener_hidden_sources(peer->listener),
                                  .tls = peer->tls};
 }
 

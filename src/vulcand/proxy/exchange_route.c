@@ -143,6 +143,11 @@ bool exchange_await_middleware(struct exchange *x)
     return r != 0;
 }
 
+static const char *client_auth_host(const struct exchange *x)
+{
+    return x->dispatch.frontend ? x->dispatch.frontend->client_auth_host : "";
+}
+
 /* Returns whether the request may go on, and responds otherwise. */
 static bool admit(struct exchange *x)
 {
@@ -155,8 +160,9 @@ static bool admit(struct exchange *x)
         exchange_fail(x, 508, NULL);
         return false;
     }
-    const int status = certs_check_client(x->proxy->certs, peer_ssl(x->peer),
-                                          request_host_name(x->request.authority), &subject);
+    const int status =
+        certs_check_client(x->proxy->certs, peer_ssl(x->peer),
+                           request_host_name(x->request.authority), client_auth_host(x), &subject);
 
     buffer_append(&x->subject, subject);
     if (status == 421) /* Only another handshake can help. */
@@ -190,7 +196,7 @@ void exchange_route(struct exchange *x)
                                                    x->peer->listener->scope, &x->view, x->begin_ns);
 
     /* A redirect to HTTPS needs no certificate. */
-    if ((step == DISPATCH_RESPOND && !x->peer->tls) || admit(x))
+    if ((step == DISPATCH_RESPOND && !x->peer->tls && !*client_auth_host(x)) || admit(x))
         take_step(x, step);
     else if (step == DISPATCH_WORK)
         x->dispatch.work->free(x->dispatch.work);

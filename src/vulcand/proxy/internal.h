@@ -81,6 +81,12 @@ struct listener {
     bool has_warned; /* about waiting connections, since its queue was last empty */
 };
 
+/* Tenants choose the listeners of Kubernetes, so those must not publish a stored frontend. */
+static inline uint8_t listener_hidden_sources(const struct listener *l)
+{
+    return l->is_kube ? ROUTE_STORED : 0;
+}
+
 /* Closes the socket, and lets the clients finish. */
 void listener_retire(struct listener *l, uint64_t grace_ns, bool keeps_file);
 /* Frees a retired listener that has no clients, and does nothing to any other. */

@@ -29,10 +29,15 @@ static struct h1_stream *h1_of(struct stream *s)
     return container_of(s, struct h1_stream, stream);
 }
 
-static struct request_view view_of(struct peer *peer, const char *name)
+static struct request_view view_of(struct peer *peer, enum model_traffic traffic, const char *name)
 {
+    const struct listener *l = peer->listener;
     struct request_view view = peer_view(peer);
 
+    /* Passing TLS through comes before all priorities, and would take a stored host's clients. */
+    if (traffic == MODEL_TLS && l->tls && !l->is_kube &&
+        certs_is_reserved(l->proxy->certs, name, view.local_ip, view.local_port))
+        view.hidden_sources |= ROUTE_KUBE;
     view.method = SLICE_LIT("TCP");
     view.host = slice_str(name);
     view.path = SLICE_LIT("");
@@ -41,7 +46,7 @@ static struct request_view view_of(struct peer *peer, const char *name)
 
 bool tunnel_passes_through(struct peer *peer, const char *name)
 {
-    const struct request_view view = view_of(peer, name);
+    const struct request_view view = view_of(peer, MODEL_TLS, name);
 
     return dispatch_passes_through(peer->listener->proxy->routing, peer->listener->scope, &view);
 }
@@ -155,7 +160,7 @@ void tunnel_start(struct peer *peer, struct stream *client, enum model_traffic t
 
     t->peer = peer;
     t->client = client;
-    t->view = view_of(peer, memcpy(t->name, name, strlen(name) + 1));
+    t->view = view_of(peer, traffic, memcpy(t->name, name, strlen(name) + 1));
     task_init(&t->task, &p->scheduler, run);
     client->user = &t->task;
     if (dispatch_connection(&t->dispatch, p->routing, peer->listener->scope, traffic, &t->view,

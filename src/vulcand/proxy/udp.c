@@ -208,7 +208,8 @@ static void session_start(struct listener *l, const struct udp_flow *flow, struc
                                     .client_ip = s->client_ip,
                                     .client_port = socket_address_split(&flow->client, &client),
                                     .local_ip = s->local_ip,
-                                    .local_port = l->bound.port};
+                                    .local_port = l->bound.port,
+                                    .hidden_sources = listener_hidden_sources(l)};
     socket_address_split(&flow->local, &local);
     ip_text(&client, s->client_ip);
     ip_text(&local, s->local_ip);

@@ -1,6 +1,7 @@
 #include "vulcand/routing/dispatch.h"
 
 #include "base/log.h"
+#include "crypto/digest.h"
 #include "vulcand/middleware/render.h"
 #include "vulcand/routing/steps.h"
 
@@ -94,6 +95,30 @@ static enum dispatch_step advance(struct dispatch *d, bool passes, uint64_t now_
     return step_respond(d, now_ns);
 }
 
+/* This comes before the middlewares, so forwardauth sees the same id, and a snippet can replace it.
+ * CGI would take Proxy for the variable HTTP_PROXY (CVE-2016-5385). */
+static bool add_ingress_fields(struct middleware_call *c)
+{
+    static const char *const removed[] = {"proxy"};
+    struct slice id = request_header(c->request, "x-request-id");
+    uint64_t bits[2];
+
+    if (!id.n) {
+        crypto_random(bits, sizeof bits);
+        id = arena_fmt(&c->arena, "%016" PRIx64 "%016" PRIx64, bits[0], bits[1]);
+    }
+    const struct http_header fields[] = {
+        {SLICE_LIT("X-Request-ID"), id},
+        {SLICE_LIT("X-Scheme"), request_scheme(c->request)},
+        {SLICE_LIT("X-Forwarded-Scheme"), request_scheme(c->request)},
+    };
+
+    return middleware_edit(
+        c, &c->request_edits,
+        (struct model_edit){.set = middleware_fields_of(c, fields, ARRAY_LEN(fields)),
+                            .remove = {removed, ARRAY_LEN(removed)}});
+}
+
 static enum dispatch_step start(struct dispatch *d, struct routing *r, const struct route *scope,
                                 enum model_traffic traffic, const struct request_view *request,
                                 uint64_t now_ns)
@@ -109,7 +134,10 @@ static enum dispatch_step start(struct dispatch *d, struct routing *r, const str
     if (r->trusted_proxies.n)
         step_identify_client(d);
     d->client_ip = d->call.request->client_ip;
-    return advance(d, step_find_frontend(d, scope, traffic), now_ns);
+    const bool passes = step_find_frontend(d, scope, traffic) &&
+                        (!d->frontend->is_ingress || add_ingress_fields(&d->call));
+
+    return advance(d, passes, now_ns);
 }
 
 enum dispatch_step dispatch_begin(struct dispatch *d, struct routing *r, const struct route *scope,

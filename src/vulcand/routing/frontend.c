@@ -44,6 +44,7 @@ void live_frontend_route(struct live_frontend *f)
     for (size_t i = 0; i < ARRAY_LEN(f->entries) && f->entries[i].route; i++) {
         struct router_entry *entry = &f->entries[i];
 
+        entry->source = model_id_is_kube(slice_str(f->id)) ? ROUTE_KUBE : ROUTE_STORED;
         entry->priority = conf->priority.items;
         /* Programs in Go write 0 for what is not set. */
         entry->n_priority =

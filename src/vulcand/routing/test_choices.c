@@ -253,6 +253,7 @@ static void bad_frontends_are_refused(void **state)
         ",'Type':'tcp','Settings':{'Timeouts':{'Request':'1s'}}",
         ",'Priority':'1'",
         ",'BackendId':'k8s:b'",
+        ",'ClientAuthHost':'k8s:h'",
         ",'Backends':[{'Id':'b'}]",
         ",'BackendId':'','Backends':[{'Id':'b','Weight':0.5}]",
         ",'BackendId':'','Backends':[{'Id':'b','Wieght':1}]",
