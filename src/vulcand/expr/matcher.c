@@ -136,6 +136,23 @@ static int compile_path(struct matcher *m, struct err *e)
     return strchr(written, '?') ? err_say(e, -EINVAL, "a path has no query; use Query") : 0;
 }
 
+static bool is_port_list(const char *text)
+{
+    for (char *end; *text >= '1' && *text <= '9' && strtoul(text, &end, 10) <= UINT16_MAX;
+         text = end + 1)
+        if (*end != ',')
+            return !*end;
+    return false;
+}
+
+static bool list_has(struct slice list, struct slice item)
+{
+    while (list.n)
+        if (slice_eq(request_cut(&list, ','), item))
+            return true;
+    return false;
+}
+
 static int compile_literal(struct matcher *m, struct err *e)
 {
     m->is_floating = m->form == MATCHER_SUFFIX;
@@ -145,6 +162,8 @@ static int compile_literal(struct matcher *m, struct err *e)
         return err_say(e, -EINVAL, "expected a suffix such as .example.com");
     if (m->part == MATCHER_SCHEME && strcmp(m->text, "http") != 0 && strcmp(m->text, "https") != 0)
         return err_say(e, -EINVAL, "expected http or https");
+    if (m->form == MATCHER_LIST && !is_port_list(m->text))
+        return err_say(e, -EINVAL, "expected ports such as 80,443");
     return m->part == MATCHER_CLEAN_PATH ? compile_path(m, e) : 0;
 }
 
@@ -190,6 +209,8 @@ int matcher_test(const struct matcher *m, const struct matcher_input *in)
     struct slice literal = slice_str(m->text);
     if (m->form == MATCHER_EXACT)
         return slice_eq(s, literal);
+    if (m->form == MATCHER_LIST)
+        return list_has(literal, s);
     if (m->form == MATCHER_SEGMENTS)
         return path_has_prefix(s, literal);
     if (m->form == MATCHER_SUFFIX)

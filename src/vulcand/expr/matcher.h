@@ -35,7 +35,8 @@ enum matcher_form {
     MATCHER_REGEXP,
     MATCHER_EXACT,
     MATCHER_SEGMENTS,
-    MATCHER_SUFFIX
+    MATCHER_SUFFIX,
+    MATCHER_LIST, /* any of the texts between commas */
 };
 
 /* In a compiled pattern, each wildcard is one of these bytes, which no request contains. */

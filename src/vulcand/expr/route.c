@@ -25,6 +25,7 @@ static const struct {
     {"Query", MATCHER_QUERY, MATCHER_EXACT},
     {"QueryRegexp", MATCHER_QUERY, MATCHER_REGEXP},
     {"Local", MATCHER_LOCAL_PORT, MATCHER_EXACT},
+    {"LocalPorts", MATCHER_LOCAL_PORT, MATCHER_LIST},
     {"Scheme", MATCHER_SCHEME, MATCHER_EXACT},
 };
 
@@ -59,7 +60,7 @@ static int add_matcher(struct route *route, const struct syntax_node *call, stru
         int r = syntax_check_args(call, has_name ? "ss" : "s", e);
         if (r < 0)
             return r;
-        if (functions[i].part == MATCHER_LOCAL_PORT)
+        if (strcmp(call->text, "Local") == 0)
             return add_local(route, call[1].text, e);
         if (functions[i].form == MATCHER_PATTERN)
             route->sort_key[call[call->n_args].end - 1] = '<' + 1;

@@ -5,15 +5,20 @@
 /* A rule has read a node, or else added a value. */
 struct edge {
     struct edge *next;
-    struct graph_value *value;
-    struct graph_node *node, *reader;
+    struct graph_node *reader; /* NULL if it has added a value */
+    union {
+        struct graph_value *value;
+        struct graph_node *node;
+    };
     struct list link; /* among the node's readers */
 };
 
 struct graph_node {
     struct list values, readers, queue;
-    struct edge *edges; /* of its last run */
-    uint64_t flushed;   /* the hash of an output's last value, or 0 */
+    union {
+        struct edge *edges; /* of a rule's last run */
+        uint64_t flushed;   /* the hash of an output's last value, or 0 */
+    };
     uint32_t count;
     uint32_t pins; /* the edges that lead to it, and 1 while it runs */
     uint8_t type;
@@ -22,7 +27,8 @@ struct graph_node {
 
 struct graph {
     struct graph_hooks hooks;
-    struct map nodes[UINT8_MAX + 1], values;
+    struct map nodes[UINT8_MAX + 1];
+    struct map values; /* A node's oldest value may be left out, since most nodes have only one. */
     struct list waiting, changed;
     struct graph_node *running;
 };
@@ -84,39 +90,42 @@ static void node_changed(struct graph *g, struct graph_node *n)
 
 static struct graph_value *value_new(struct graph_node *n, const char *text)
 {
-    const uintptr_t address = (uintptr_t)n;
     const size_t size = strlen(text) + 1;
-    struct graph_value *v = xcalloc(1, sizeof *v + sizeof address + size);
+    struct graph_value *v = xcalloc(1, sizeof *v + size);
 
     v->node = n;
-    memcpy(v->key, &address, sizeof address);
-    v->text = memcpy(v->key + sizeof address, text, size);
+    memcpy(v->text, text, size);
     return v;
 }
 
 static struct slice value_key(const struct graph_value *v)
 {
-    return slice_of(v->key, sizeof(uintptr_t) + strlen(v->text));
+    return slice_of((const char *)v + offsetof(struct graph_value, node),
+                    sizeof(uintptr_t) + strlen(v->text));
 }
 
 static void value_free(struct graph_value *v)
 {
-    explicit_bzero(v->key, value_key(v).n);
+    explicit_bzero(v->text, strlen(v->text));
     free(v);
 }
 
 struct graph_value *graph_hold(struct graph *g, uint8_t type, const char *name, const char *text)
 {
     struct graph_value *v = value_new(node_get(g, type, name), text);
-    struct graph_value *equal = map_get(&g->values, value_key(v));
+    struct graph_value *equal =
+        v->node->count ? list_first(&v->node->values, struct graph_value, link) : NULL;
 
+    if (equal && strcmp(equal->text, text) != 0)
+        equal = map_get(&g->values, value_key(v));
     if (equal) {
         value_free(v);
         equal->references++;
         return equal;
     }
     v->references = 1;
-    map_put(&g->values, value_key(v), v);
+    if (v->node->count)
+        map_put(&g->values, value_key(v), v);
     list_add_tail(&v->node->values, &v->link);
     v->node->count++;
     node_changed(g, v->node);
@@ -151,7 +160,6 @@ static struct edge *edge_new(struct graph *g)
     struct edge *edge = xcalloc(1, sizeof *edge);
 
     list_init(&edge->link);
-    edge->reader = g->running;
     edge->next = g->running->edges;
     return g->running->edges = edge;
 }
@@ -171,6 +179,7 @@ const struct graph_node *graph_read(struct graph *g, uint8_t type, const char *n
     if (!is_known) {
         struct edge *edge = edge_new(g);
 
+        edge->reader = g->running;
         edge->node = n;
         n->pins++;
         list_add_head(&n->readers, &edge->link);
@@ -219,7 +228,7 @@ bool graph_step(struct graph *g)
         struct edge *edge = old;
 
         old = edge->next;
-        if (edge->value)
+        if (!edge->reader)
             graph_release(g, edge->value);
         else if (--edge->node->pins == 0)
             node_free_if_unused(g, edge->node);
@@ -253,9 +262,10 @@ void graph_free(struct graph *g)
     while (graph_step(g))
         continue;
     graph_flush(g);
-    assert(g->values.n == 0);
-    for (size_t i = 0; i < ARRAY_LEN(g->nodes); i++)
+    for (size_t i = 0; i < ARRAY_LEN(g->nodes); i++) {
+        assert(g->nodes[i].n == 0);
         map_deinit(&g->nodes[i]);
+    }
     map_deinit(&g->values);
     free(g);
 }

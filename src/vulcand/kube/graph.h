@@ -21,10 +21,9 @@ enum graph_role { GRAPH_DATA, GRAPH_RULE, GRAPH_OUTPUT };
 
 struct graph_value {
     struct list link;
-    struct graph_node *node;
     size_t references;
-    const char *text;
-    char key[]; /* the address of the node, and the text */
+    struct graph_node *node; /* This and the text are its key in the graph's map. */
+    char text[];
 };
 
 struct graph_hooks {

@@ -25,6 +25,7 @@ struct move {
     struct list link;
     struct object *object;
     size_t change;
+    enum direction { ENTER, LEAVE } direction;
 };
 
 /* One version of an object. It has its name and text until it enters, and then its value. */
@@ -32,7 +33,6 @@ struct object {
     struct collection *collection;
     char *name, *text;
     struct graph_value *value;
-    struct move enter, leave;
 };
 
 /* Copies the member at a path with colons, since names may have dots. */
@@ -63,11 +63,9 @@ static struct json *trim(struct arena *a, enum node_type type, const struct json
     return kept;
 }
 
-static void perform(struct inputs *in, const struct move *move)
+static void perform(struct inputs *in, struct object *o, enum direction direction)
 {
-    struct object *o = move->object;
-
-    if (move == &o->enter)
+    if (direction == ENTER)
         o->value = graph_hold(in->graph, (uint8_t)o->collection->type, o->name, o->text);
     else if (o->value)
         graph_release(in->graph, o->value);
@@ -75,21 +73,24 @@ static void perform(struct inputs *in, const struct move *move)
         explicit_bzero(o->text, strlen(o->text));
     free(take_ptr(&o->text));
     free(take_ptr(&o->name));
-    if (move == &o->leave)
+    if (direction == LEAVE)
         free(o);
 }
 
 /* The first batch takes all that came before it. */
-static void schedule(struct object *o, struct move *move)
+static void schedule(struct object *o, enum direction direction)
 {
     struct inputs *in = o->collection->inputs;
 
-    *move = (struct move){.object = o, .change = in->change};
-    if (!in->has_begun)
-        perform(in, move);
-    else
-        list_add_tail(o->collection->type == ENDPOINT_SLICE ? &in->endpoint_moves : &in->moves,
-                      &move->link);
+    if (!in->has_begun) {
+        perform(in, o, direction);
+        return;
+    }
+    struct move *move = xmalloc(sizeof *move);
+
+    *move = (struct move){.object = o, .change = in->change, .direction = direction};
+    list_add_tail(o->collection->type == ENDPOINT_SLICE ? &in->endpoint_moves : &in->moves,
+                  &move->link);
 }
 
 static bool admit(struct inputs *in, struct list *moves, size_t max)
@@ -99,12 +100,13 @@ static bool admit(struct inputs *in, struct list *moves, size_t max)
     const size_t first = list_first(moves, struct move, link)->change;
 
     list_for_each (it, moves) {
-        const struct move *move = container_of(it, struct move, link);
+        struct move *move = container_of(it, struct move, link);
 
         if (move->change - first >= max)
             break;
         list_del(it);
-        perform(in, move);
+        perform(in, move->object, move->direction);
+        free(move);
     }
     return true;
 }
@@ -125,7 +127,7 @@ static bool is_for_gateways(size_t type)
 static void enter(struct object *o)
 {
     if (o->collection->inputs->has_gateways || !is_for_gateways(o->collection->type))
-        schedule(o, &o->enter);
+        schedule(o, ENTER);
 }
 
 static void *object_new(void *ctx, const struct json *json)
@@ -148,7 +150,7 @@ static void *object_new(void *ctx, const struct json *json)
 
 static void object_free(void *object)
 {
-    schedule(object, &((struct object *)object)->leave);
+    schedule(object, LEAVE);
 }
 
 static struct collection *begin_change(void *store)

@@ -10,11 +10,20 @@ struct match {
     struct rank rank;
 };
 
+/* One frontend serves both ports, since two would take a quarter more memory. */
+enum { BOTH_PORTS };
+
 /* The wildcard of an Ingress is one label. */
 static const char *route_on(struct task *t, unsigned port, const char *host)
 {
-    return route_at(t, FORMAT(t->a, ":%u", port),
-                    *host == '*' ? FORMAT(t->a, "<label>%s", host + 1) : host);
+    const char *ports = port == BOTH_PORTS
+                            ? FORMAT(t->a, "%u,%u", t->conf->http_port, t->conf->https_port)
+                            : FORMAT(t->a, "%u", port);
+    const char *route = route_and(t, "", "LocalPorts", ports, NULL);
+
+    if (*host == '*')
+        host = FORMAT(t->a, "<label>%s", host + 1);
+    return *host ? route_and(t, route, "Host", host, NULL) : route;
 }
 
 static const char *put_on(struct task *t, unsigned port, const struct match *m,
@@ -26,7 +35,7 @@ static const char *put_on(struct task *t, unsigned port, const struct match *m,
 
 static const char *put(struct task *t, const struct match *m, const struct json *draft)
 {
-    return put_on(t, t->conf->http_port, m, draft) ?: put_on(t, t->conf->https_port, m, draft);
+    return put_on(t, BOTH_PORTS, m, draft);
 }
 
 static struct match match_of(struct task *t, const char *host, const char *type, const char *path,
@@ -180,7 +189,7 @@ void location_serve(struct task *t, const struct json *notes, const char *host,
     const struct match m =
         match_of(t, host, tree_text(path, "pathType"), l.path, tree_contains(modes, "regexp"));
     const char *name = FORMAT(t->a, "%s %d %s", host, (int)m.rank.path_type, m.route);
-    const char *canaries = FORMAT(t->a, "%s/%s", t->namespace, name), *problem = NULL;
+    const char *problem = NULL;
     const char *index = FORMAT(t->a, "%06zu", position);
     const bool is_canary = json_get_bool(notes, "canary", false),
                is_closed = tree_at(notes, "closed");
@@ -194,8 +203,8 @@ void location_serve(struct task *t, const struct json *notes, const char *host,
         if (!tree_is(owner, "namespace", t->namespace))
             problem = "the canary has no main Ingress in this namespace";
         else if (!is_closed)
-            task_add(t, CANARIES, canaries,
-                     OBJECT(t->a, M("age", t->age), M("notes", notes),
+            task_add(t, PATH_CLAIMS, name,
+                     OBJECT(t->a, M("canaryIn", t->namespace), M("age", t->age), M("notes", notes),
                             M("backend", tree_at(path, "backend"))));
     } else if (!tree_is(owner, "age", t->age) || !tree_is(owner, "index", index)) {
         problem = "an older Ingress or an earlier rule has this path";
@@ -203,7 +212,8 @@ void location_serve(struct task *t, const struct json *notes, const char *host,
         if (!is_closed && tree_contains(modes, "closed"))
             problem = "another Ingress has an unsupported annotation that may guard this host";
         else if (!is_closed)
-            problem = serve(t, &l, m, tree_at(path, "backend"), task_get(t, CANARIES, canaries));
+            problem = serve(t, &l, m, tree_at(path, "backend"),
+                            tree_find(task_all(t, PATH_CLAIMS, name), "canaryIn", t->namespace));
         if (is_closed || problem)
             close_path(t, &l, &m);
     }
@@ -216,16 +226,14 @@ void location_serve(struct task *t, const struct json *notes, const char *host,
 void location_close_rest(struct task *t, const struct json *rule)
 {
     const char *host = tree_text(rule, "host");
-    const unsigned ports[] = {t->conf->http_port, t->conf->https_port};
 
     if (!*host || task_is_spent(t))
         return;
     tree_each (path, rule, "http.paths")
         if (tree_is(path, "path", "/") && !tree_is(path, "pathType", "Exact"))
             return;
-    for (size_t i = 0; i < ARRAY_LEN(ports); i++)
-        (void)frontend_put(t, 0, route_on(t, ports[i], host), &(struct rank){false, "", "*"},
-                           draft_responding(t, "http", 404));
+    (void)frontend_put(t, 0, route_on(t, BOTH_PORTS, host), &(struct rank){false, "", "*"},
+                       draft_responding(t, "http", 404));
 }
 
 void location_serve_redirects(struct task *t, const struct json *notes, const char *host)

@@ -45,8 +45,7 @@ enum node_type {
     DEFAULT_CLASS, /* whether Ingresses without a class are ours */
     TLS_CLAIMS,    /* by host: the Secrets that Ingresses name */
     TLS_SECRET,    /* by host: the one that is used */
-    PATH_CLAIMS,   /* by host and path: the Ingresses */
-    CANARIES,      /* by namespace, host and path */
+    PATH_CLAIMS,   /* by host and path: the Ingresses, and after them the canaries */
     HOST_MODES,    /* by namespace and host: what one Ingress imposes on the others */
 
     /* The outputs. */

@@ -20,9 +20,12 @@ const char *backend_put(struct task *t, const char *service, const struct json *
                             service + slash + 1, tree_number(port, "port", 0), scheme);
 
     *ret_id = settings->n ? FORMAT(t->a, "%s:%s", id, tree_hash(t->a, settings)) : id;
-    const char *problem = key_put(t, FORMAT(t->a, "backends/%s/backend", *ret_id),
-                                  OBJECT(t->a, M("Type", "http"), M("Settings", settings)));
+    const char *problem = NULL;
 
+    /* A backend with the default settings needs no key. */
+    if (settings->n)
+        problem = key_put(t, FORMAT(t->a, "backends/%s/backend", *ret_id),
+                          OBJECT(t->a, M("Type", "http"), M("Settings", settings)));
     if (!problem)
         task_add(t, BACKENDS, service,
                  OBJECT(t->a, M("id", *ret_id), M("scheme", scheme),

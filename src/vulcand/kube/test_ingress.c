@@ -178,6 +178,9 @@ static void a_canary_shares_the_guards_of_its_main_ingress(void **state)
     EXPECT("GET h /\nCookie:c=always\nC:never", "one /");
     ingress("a/main", N "whitelist-source-range: 10.0.0.1", RULE("h", "Prefix", "/", "one"));
     EXPECT("GET h /\nC:always", "403");
+    ingress("b/heir", "", RULE("h", "Prefix", "/", "three"));
+    object(INGRESS, "a/main", NULL);
+    EXPECT("GET h /\nC:always", "three /");
 }
 
 static void tls_redirects_all_but_challenges(void **state)

@@ -58,6 +58,8 @@ static void matchers_take_what_they_name(void **state)
         {"Local(`:80`) && Scheme(`http`)", "GET h:81 /"},
         {"Local(`192.0.2.80:80`)", "GET h /"},
         {"Local(`[::1]:80`)", NULL, "GET h /"},
+        {"LocalPorts(`443,80`)", "GET h /"},
+        {"LocalPorts(`8,8080`)", NULL, "GET h:8 /"},
         {"Local(`:8`)", NULL, "GET h:8 /"},
         {"Scheme(`https`)", NULL, "GET h /\nX-Forwarded-Proto:https"},
     };
@@ -246,6 +248,9 @@ static void bad_frontends_are_refused(void **state)
     static const char *const cases[] = {
         ",'Route':'Local(`h:80`)'",
         ",'Route':'Local(`[::1]`)'",
+        ",'Route':'LocalPorts(`80,`)'",
+        ",'Route':'LocalPorts(`80 443`)'",
+        ",'Route':'LocalPorts(`65536`)'",
         ",'Route':'PathPrefix(`a`)'",
         ",'Route':'HostSuffix(`*.a`)'",
         ",'Route':'Scheme(`ws`)'",
