@@ -39,9 +39,9 @@ static void on_commit(void *ctx)
     source->commit(source);
 }
 
-static void on_write(void *ctx, const char *path, const char *body, bool is_event)
+static void on_write(void *ctx, const char *path, const char *body, enum write_kind kind)
 {
-    writer_set(((struct controller *)ctx)->writer, path, body, is_event);
+    writer_set(((struct controller *)ctx)->writer, path, body, kind);
 }
 
 static void translate(uv_idle_t *idle)
@@ -101,6 +101,10 @@ static int check_flags(const struct controller_flags *f, struct cidr *ret_pool, 
     if (f->gateway_addresses && *f->gateway_addresses &&
         cidr_parse(slice_str(f->gateway_addresses), ret_pool) < 0)
         return err_say(e, ERR_USAGE, "-gatewayAddresses must be a network such as 192.0.2.0/28");
+    const char *namespace = f->copy_to ?: f->copies_from;
+    if (namespace && ((f->copy_to && f->copies_from) || !*namespace ||
+                      namespace[strspn(namespace, "abcdefghijklmnopqrstuvwxyz0123456789-")]))
+        return err_say(e, ERR_USAGE, "give a namespace to either -kubeCopyTo or -kubeCopiesFrom");
     if (f->http_port == f->https_port)
         return err_say(e, ERR_USAGE, "-ingressPort and -ingressTLSPort must differ");
     return 0;
@@ -154,6 +158,8 @@ int controller_new(uv_loop_t *loop, const struct controller_conf *conf, struct c
                                           .addresses = f->addresses ?: "",
                                           .service = f->service ?: "",
                                           .has_acme = conf->has_acme,
+                                          .copy_to = f->copy_to,
+                                          .copies_from = f->copies_from,
                                           .on_key = on_key,
                                           .on_write = on_write,
                                           .on_commit = on_commit};

@@ -17,6 +17,7 @@ struct controller_flags {
     char **api; /* URLs, or the one word "in-cluster" */
     char *ca_file, *cert_file, *key_file, *token_file;
     char *addresses, *service, *gateway_addresses;
+    char *copy_to, *copies_from;
     uint64_t http_port, https_port;
 };
 

@@ -22,7 +22,7 @@ static void on_key(void *ctx, const char *key, const char *value)
     }
 }
 
-static void on_write(void *ctx, const char *path, const char *body, bool is_event)
+static void on_write(void *ctx, const char *path, const char *body, enum write_kind kind)
 {
     assert(*path == '/');
 }
@@ -53,6 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                                    "192.0.2.1",
                                    "a/s",
                                    .has_acme = true,
+                                   .copy_to = "a",
                                    .on_key = on_key,
                                    .on_write = on_write,
                                    .ctx = &keys};

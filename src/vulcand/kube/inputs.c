@@ -200,7 +200,7 @@ static bool may_be_absent(void *store)
     return text_starts(node_infos[c->type].version, GATEWAY_GROUP) && c->store.objects.map.n == 0;
 }
 
-struct inputs *inputs_new(struct graph *graph)
+struct inputs *inputs_new(struct graph *graph, const char *copies_from)
 {
     struct inputs *in = xcalloc(1, sizeof *in);
 
@@ -213,8 +213,11 @@ struct inputs *inputs_new(struct graph *graph)
         struct collection *c = &in->collections[type];
 
         *c = (struct collection){{object_new, object_free, c}, in, type};
-        c->path = xasprintf("/%s/%s/%s%s", strchr(info->version, '/') ? "apis" : "api",
-                            info->version, info->resource, info->query ?: "");
+        if (copies_from && is_copied(type))
+            c->path = xasprintf("/api/v1/namespaces/%s/%s", copies_from, info->resource);
+        else
+            c->path = xasprintf("/%s/%s/%s%s", strchr(info->version, '/') ? "apis" : "api",
+                                info->version, info->resource, info->query ?: "");
     }
     return in;
 }

@@ -13,7 +13,8 @@
 
 struct inputs;
 
-struct inputs *inputs_new(struct graph *graph);
+/* copies_from is the only namespace whose Secrets and ConfigMaps are listed, or NULL. */
+struct inputs *inputs_new(struct graph *graph, const char *copies_from);
 /* Releases all objects from the graph. */
 void inputs_free(struct inputs *in);
 struct kube_collection inputs_collection(struct inputs *in, enum node_type type);

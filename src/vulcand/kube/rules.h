@@ -48,10 +48,13 @@ enum node_type {
     PATH_CLAIMS,   /* by host and path: the Ingresses, and after them the canaries */
     HOST_MODES,    /* by namespace and host: what one Ingress imposes on the others */
 
+    COPY, /* by its path in the API: what it is a copy of, or only that it exists */
+
     /* The outputs. */
     KEY,
     STATUS,
     EVENT,
+    COPY_WRITE, /* the digit of an enum write_kind, and the body */
     NODE_TYPES
 };
 
@@ -89,6 +92,18 @@ void route_rule(struct task *t);
 void ingress_class_rule(struct task *t);
 void ingress_rule(struct task *t);
 void tls_claims_rule(struct task *t);
+
+/* --- copies.c --- */
+
+static inline bool is_copied(enum node_type type)
+{
+    return type == SECRET || type == CONFIG_MAP;
+}
+
+/* Returns the name under which this vulcand finds a node, and has it copied if need be. */
+const char *copy_locate(struct task *t, enum node_type type, const char *name);
+void existing_copy_rule(struct task *t);
+void copy_rule(struct task *t);
 
 /* --- task.c --- */
 

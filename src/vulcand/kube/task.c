@@ -7,6 +7,7 @@
 
 struct json *task_get(struct task *t, enum node_type type, const char *name)
 {
+    name = copy_locate(t, type, name);
     return tree_parse(t->a, graph_first(graph_read(t->graph, (uint8_t)type, name)));
 }
 

@@ -14,10 +14,11 @@ static_assert(UDP_ROUTE + 1 == TRANSLATOR_KINDS, "each kind of object is a colle
 const struct node_info node_infos[NODE_TYPES] = {
     [NAMESPACE] = {NULL, "Namespace", "v1", "namespaces", "metadata:labels"},
     [SECRET] =
-        {NULL, "Secret", "v1", "secrets", "data:tls.crt data:tls.key data:ca.crt data:auth",
+        {existing_copy_rule, "Secret", "v1", "secrets",
+         "data:tls.crt data:tls.key data:ca.crt data:auth",
          "?fieldSelector=type!%3Dhelm.sh/release.v1,type!%3Dbootstrap.kubernetes.io/token,"
          "type!%3Dkubernetes.io/service-account-token,type!%3Dkubernetes.io/dockerconfigjson"},
-    [CONFIG_MAP] = {NULL, "ConfigMap", "v1", "configmaps", "data:ca.crt"},
+    [CONFIG_MAP] = {existing_copy_rule, "ConfigMap", "v1", "configmaps", "data:ca.crt"},
     [SERVICE] =
         {NULL, "Service", "v1", "services",
          "spec:type spec:ports spec:externalName spec:ipFamilies status:loadBalancer:ingress"},
@@ -37,6 +38,7 @@ const struct node_info node_infos[NODE_TYPES] = {
     [TLS_ROUTE] = {route_rule, "TLSRoute", GATEWAYS, "tlsroutes", OWNED},
     [TCP_ROUTE] = {route_rule, "TCPRoute", GATEWAYS, "tcproutes", OWNED},
     [UDP_ROUTE] = {route_rule, "UDPRoute", GATEWAYS, "udproutes", OWNED},
+    [COPY] = {copy_rule},
     [BACKENDS] = {backends_rule},
     [ALL_PARENTS] = {parents_rule},
     [TLS_CLAIMS] = {tls_claims_rule},
@@ -122,7 +124,11 @@ static void output(void *ctx, uint8_t type, const char *name, const char *value)
     struct translator *tr = ctx;
 
     if (type != KEY) {
-        tr->conf.on_write(tr->conf.ctx, name, value, type == EVENT);
+        if (type == COPY_WRITE && value)
+            tr->conf.on_write(tr->conf.ctx, name, value + 1, (enum write_kind)(*value - '0'));
+        else if (!tr->conf.copies_from)
+            tr->conf.on_write(tr->conf.ctx, name, value,
+                              type == EVENT ? WRITE_EVENT : WRITE_STATUS);
         return;
     }
     if (text_starts(name, "listeners/"))
@@ -138,7 +144,7 @@ struct translator *translator_new(const struct translator_conf *conf)
     tr->conf = *conf;
     tr->graph = graph_new(&(struct graph_hooks){tr, role, run, output}, conf->seed);
     arena_init(&tr->arena, SIZE_MAX / 4);
-    tr->inputs = inputs_new(tr->graph);
+    tr->inputs = inputs_new(tr->graph, conf->copies_from);
     tr->needs_commit = true;
     return tr;
 }

@@ -16,6 +16,9 @@
 
 struct translator;
 
+/* The last three are for copies. */
+enum write_kind { WRITE_STATUS, WRITE_EVENT, WRITE_CREATE, WRITE_REPLACE, WRITE_DELETE };
+
 /* The strings are borrowed until the translator is freed. */
 struct translator_conf {
     const char *interface;          /* the host of shared listeners, or "" for all addresses */
@@ -25,11 +28,13 @@ struct translator_conf {
     struct cidr pool;               /* for Gateways; without a family they share the addresses */
     bool has_acme;
     uint64_t seed[2]; /* random */
+    /* At most one names a namespace for copies.c. With copies_from, nothing is written. */
+    const char *copy_to, *copies_from;
 
     /* Each gets NULL for what is withdrawn. Neither may keep its arguments. */
     void (*on_key)(void *ctx, const char *key, const char *value);
-    /* Gets the path of a status with a merge patch (RFC 7386), or that of an Event with it. */
-    void (*on_write)(void *ctx, const char *path, const char *body, bool is_event);
+    /* Gets the path of a status with a merge patch (RFC 7386), or that of an object with it. */
+    void (*on_write)(void *ctx, const char *path, const char *body, enum write_kind kind);
     /* Ends a batch of keys. The first has all, and may be empty. It may be NULL. */
     void (*on_commit)(void *ctx);
     void *ctx;

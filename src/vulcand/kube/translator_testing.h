@@ -39,7 +39,7 @@ static inline void on_commit(void *ctx)
     routing_commit(world.routing);
 }
 
-static inline void on_write(void *ctx, const char *path, const char *body, bool is_event)
+static inline void on_write(void *ctx, const char *path, const char *body, enum write_kind kind)
 {
     record(world.writes, path, body);
 }
@@ -97,7 +97,7 @@ static inline void endpoints(const char *key, const char *list)
 
 /* The Services a/one, a/two and b/three each have one server of their name. The initial state is
  * the network for Gateways, or NULL. */
-static inline int set_up(void **state)
+static inline int set_up_with(void **state, const char *copy_to, const char *copies_from)
 {
     static const char *const services[] = {"a/one", "a/two", "b/three"};
     struct translator_conf conf = {"",
@@ -106,6 +106,8 @@ static inline int set_up(void **state)
                                    "192.0.2.9",
                                    "",
                                    .has_acme = true,
+                                   .copy_to = copy_to,
+                                   .copies_from = copies_from,
                                    .on_key = on_key,
                                    .on_write = on_write,
                                    .on_commit = on_commit};
@@ -129,6 +131,11 @@ static inline int set_up(void **state)
         endpoints(services[i], FORMAT(&world.a, "{addresses: [%s]}", services[i] + 2));
     }
     return 0;
+}
+
+static inline int set_up(void **state)
+{
+    return set_up_with(state, NULL, NULL);
 }
 
 static inline int tear_down(void **state)

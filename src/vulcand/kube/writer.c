@@ -15,12 +15,21 @@
 #define SILENCE_MS   30000
 #define RESPONSE_MAX ((size_t)16 << 10) /* Only refusals are read. */
 
+/* Every vulcand has seen a change after this time. A copy is deleted only then, because a route
+ * that needs it may be on its way, and a write that still shows no effect is repeated. */
+#define SETTLE_MS 5000
+
+static const char *const methods[] = {[WRITE_STATUS] = "PATCH",
+                                      [WRITE_EVENT] = "POST",
+                                      [WRITE_CREATE] = "POST",
+                                      [WRITE_REPLACE] = "PUT",
+                                      [WRITE_DELETE] = "DELETE"};
 static const struct backoff delays_ms = {TICK_MS, 60000, 2, 0};
 
 struct write {
     struct list link;
     char *path, *body;
-    bool is_event;
+    enum write_kind kind;
     uint64_t delay_ms, due_ms;
 };
 
@@ -45,6 +54,7 @@ static void write_free(struct write *write)
 {
     list_del(&write->link);
     free(write->path);
+    explicit_bzero(write->body, strlen(write->body));
     free(write->body);
     free(write);
 }
@@ -89,7 +99,7 @@ static void on_piece(struct http_call *call, struct slice piece)
 
 static void send_next(struct slot *s);
 
-/* 409 says that the Event exists, or that a newer version of the object is on its way to us. */
+/* 409 says that the object exists, or that a newer version of it is on its way to us. */
 static void on_done(struct http_call *call, int r, const char *why)
 {
     struct slot *s = http_call_user(call);
@@ -99,10 +109,10 @@ static void on_done(struct http_call *call, int r, const char *why)
     s->call = NULL;
     if (write && r < 0)
         fail(w, write, why);
-    else if (write && s->status >= 300 && s->status != 409)
+    else if (write && s->status >= 300 && s->status != (write->kind == WRITE_DELETE ? 404 : 409))
         fail_by_response(s, write);
-    else if (write && write->is_event)
-        delay(w, write, REPEAT_MS);
+    else if (write && write->kind != WRITE_STATUS)
+        delay(w, write, write->kind == WRITE_EVENT ? REPEAT_MS : SETTLE_MS);
     else if (write)
         write_free(map_remove(&w->writes, slice_str(write->path)));
     /* A server that is away or overloaded gets further requests only at the next tick. */
@@ -128,7 +138,7 @@ static void send_next(struct slot *s)
         return;
     struct write *write = list_first(&w->ready, struct write, link);
     cleanup_free char *path = xstrdup(write->path);
-    const struct http_ask ask = {.method = write->is_event ? "POST" : "PATCH",
+    const struct http_ask ask = {.method = methods[write->kind],
                                  .url = path,
                                  .body = slice_str(write->body),
                                  .silence_ms = SILENCE_MS,
@@ -139,7 +149,7 @@ static void send_next(struct slot *s)
     char *name = strrchr(path, '/');
     struct err e;
 
-    if (write->is_event && name)
+    if (strcmp(ask.method, "POST") == 0 && name)
         *name = 0;
     list_del(&write->link);
     buf_clear(&s->response);
@@ -179,15 +189,15 @@ struct writer *writer_new(uv_loop_t *loop, struct kube_reflector *reflector)
     return w;
 }
 
-void writer_set(struct writer *w, const char *path, const char *body, bool is_event)
+void writer_set(struct writer *w, const char *path, const char *body, enum write_kind kind)
 {
     struct write *write = map_get(&w->writes, slice_str(path));
 
     /* Events of one name differ only in their time. */
-    if (write && body && is_event)
+    if (write && body && kind == WRITE_EVENT)
         return;
     /* A status that waits keeps its place, however often it changes. */
-    if (write && body && !write->delay_ms && !list_empty(&write->link)) {
+    if (write && body && kind == WRITE_STATUS && !write->delay_ms && !list_empty(&write->link)) {
         free(write->body);
         write->body = xstrdup(body);
         return;
@@ -200,9 +210,12 @@ void writer_set(struct writer *w, const char *path, const char *body, bool is_ev
     if (!body)
         return;
     write = xcalloc(1, sizeof *write);
-    *write = (struct write){.path = xstrdup(path), .body = xstrdup(body), .is_event = is_event};
+    *write = (struct write){.path = xstrdup(path), .body = xstrdup(body), .kind = kind};
     map_put(&w->writes, slice_str(write->path), write);
-    list_add_tail(&w->ready, &write->link);
+    if (kind == WRITE_DELETE)
+        delay(w, write, SETTLE_MS);
+    else
+        list_add_tail(&w->ready, &write->link);
     if (!uv_is_active((uv_handle_t *)&w->timer) || uv_timer_get_due_in(&w->timer) > PAUSE_MS)
         uv_timer_start(&w->timer, on_tick, PAUSE_MS, TICK_MS);
 }

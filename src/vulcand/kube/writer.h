@@ -1,5 +1,5 @@
 /*
- * writer: sends statuses and Events to the API server, a few at a time, on the event loop.
+ * writer: sends statuses, Events and copies to the API server, a few at a time, on the event loop.
  *
  * A write that fails is repeated later, and holds up no other. An Event is created again while it
  * is wanted, because the API server drops it after an hour.
@@ -8,12 +8,13 @@
 #define VULCAND_KUBE_WRITER_H
 
 #include "kube/reflector.h"
+#include "vulcand/kube/translator.h"
 
 struct writer;
 
 struct writer *writer_new(uv_loop_t *loop, struct kube_reflector *reflector);
 /* Takes the arguments of the translator's on_write, and copies them. */
-void writer_set(struct writer *w, const char *path, const char *body, bool is_event);
+void writer_set(struct writer *w, const char *path, const char *body, enum write_kind kind);
 /* Call it before the reflector is closed. The writer frees itself while the loop runs on. */
 void writer_close(struct writer *w);
 
