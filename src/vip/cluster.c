@@ -78,7 +78,7 @@ void cluster_tick(struct cluster *c, size_t rank)
 {
     if (c->changed && c->services.listed)
         review(c, rank);
-    if (!c->pending) {
+    if (!c->pending || c->conf->read_only) {
         problem_set(&c->allocation, "allocation", NULL);
     } else if (!c->running && uv_now(c->loop) >= c->due_ms) {
         c->running = true;

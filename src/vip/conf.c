@@ -104,7 +104,7 @@ static int check_presence(const struct vip_conf *c, struct err *e)
     if (c->nranges && !(c->api && *c->api && c->node && *c->node))
         return err_say(e, ERR_USAGE, "--pool needs --api and --node");
     if (!c->nranges && (c->api || c->api_ca || c->api_cert || c->api_key || c->api_token_file ||
-                        c->node || c->class || c->service_check))
+                        c->node || c->class || c->service_check || c->read_only))
         return err_say(e, ERR_USAGE, "the options for Kubernetes need --pool");
     return 0;
 }

@@ -24,6 +24,7 @@ struct vip_conf {
     char *bind, *interface, *peers_file, *key_file, *check, *service_check, *metrics;
     char **address_flags, **peer_flags, **pool_flags;
     char **api, *api_ca, *api_cert, *api_key, *api_token_file, *node, *class;
+    bool read_only;
     uint64_t port;
     bool version;
 

@@ -17,6 +17,7 @@ static const struct opt rows[] = {
     OPT_STR("check", struct vip_conf, check, .arg = "URL", .help = "http:// or tcp:// health check for --address"),
     OPT_STR("metrics", struct vip_conf, metrics, .arg = "ADDRESS", .help = "HOST:PORT or a socket's absolute path"),
     OPT_LIST("pool", struct vip_conf, pool_flags, .arg = "RANGE,...", .help = "addresses for Services, as CIDR or FIRST-LAST"),
+    OPT_BOOL("read-only", struct vip_conf, read_only, .help = "let others allocate them"),
     OPT_STR("class", struct vip_conf, class, .arg = "NAME", .help = "serve this loadBalancerClass instead of Services without one"),
     OPT_STR("service-check", struct vip_conf, service_check, .arg = "URL", .help = "health check for --pool"),
     OPT_STR("node", struct vip_conf, node, .arg = "NAME", .help = "this machine's Node"),

@@ -7,6 +7,7 @@
 
 struct problem {
     bool present;
+    const char *component;
     char cause[ERR_MSG_MAX];
 };
 
@@ -17,6 +18,7 @@ static inline void problem_set(struct problem *p, const char *component, const c
         log_warn(component, "failing", LOG_STR("error", cause));
     else if (!cause && p->present)
         log_info(component, "working again");
+    p->component = component;
     p->present = cause != NULL;
     snprintf(p->cause, sizeof p->cause, "%s", cause ?: "");
 }

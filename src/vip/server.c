@@ -138,6 +138,21 @@ static size_t list_wanted(struct vip *v, struct claim wanted[static ADDRESSES_MA
     return n;
 }
 
+/* Puts the first problem into systemd's status line, which `stead status` shows. */
+static void show_problem(const struct vip *v)
+{
+    const struct problem *const all[] = {&v->link,          &v->files,
+                                         &v->check.problem, &v->service_check.problem,
+                                         &v->cluster.watch, &v->cluster.allocation,
+                                         &v->peers};
+    cleanup_free char *text = NULL;
+
+    for (size_t i = 0; !text && i < ARRAY_LEN(all); i++)
+        if (all[i]->present)
+            text = xasprintf("%s: %s", all[i]->component, all[i]->cause);
+    notify_problem(text);
+}
+
 static void on_tick(uv_timer_t *timer)
 {
     struct vip *v = timer->loop->data;
@@ -159,6 +174,7 @@ static void on_tick(uv_timer_t *timer)
     }
     if (++v->ticks % RELOAD_TICKS == 0) {
         problem_set(&v->files, "files", load_files(v, &e) < 0 ? e.msg : NULL);
+        show_problem(v);
         (void)notify_send("WATCHDOG=1");
     }
 }

@@ -8,6 +8,7 @@
 #include "vulcand/api/responses.h"
 #include "vulcand/api/workers.h"
 #include "vulcand/proxy/sockets.h"
+#include "vulcand/routing/live.h"
 
 #define API_PATH_MAX    (4 * MODEL_ID_MAX) /* two ids and the words between them */
 #define API_BODIES_MAX  (64u << 20)        /* of all requests in memory at one time */
@@ -62,6 +63,7 @@ static int serve_on_loop(struct api *api, enum api_action action, const struct h
 {
     switch (action) {
     case API_STATUS:
+    case API_READY:
         return buf_append_str(out, "{\"Status\":\"ok\"}");
     case API_GET_SEVERITY:
         return buf_printf(out, "{\"severity\":\"%s\"}", severity_name());
@@ -111,8 +113,8 @@ static void handle(void *ctx, struct http_exchange *x)
     struct model_key key;
     struct err e = {0};
     enum api_action action = api_route(x->req, &path, &key);
-    const char *refusal =
-        action == API_STATUS ? NULL : api_cross_site(x->req, api->conf.on_loopback);
+    const bool is_status = action == API_STATUS || action == API_READY;
+    const char *refusal = is_status ? NULL : api_cross_site(x->req, api->conf.on_loopback);
 
     if (!api_is_authorized(x->req, action, api->conf.token, is_trusted(api, x->peer))) {
         ask_for_token(api, x);
@@ -122,7 +124,8 @@ static void handle(void *ctx, struct http_exchange *x)
         respond_message(x, 403, refusal);
         return;
     }
-    if (!api->is_ready && (action == API_STATUS || action >= API_LIST)) {
+    if ((!api->is_ready && (is_status || action >= API_LIST)) ||
+        (action == API_READY && api->conf.routing->is_incomplete)) {
         respond_message(x, 503, "the configuration has not been loaded yet");
         return;
     }

@@ -17,6 +17,7 @@ static const struct {
 } fixed_routes[] = {
     {"GET", "/v1/status", API_STATUS},
     {"GET", "/v2/status", API_STATUS},
+    {"GET", "/v2/ready", API_READY},
     {"GET", "/metrics", API_METRICS},
     {"GET", "/v2/log/severity", API_GET_SEVERITY},
     {"PUT", "/v2/log/severity", API_SET_SEVERITY},
@@ -141,7 +142,8 @@ static bool has_token(const struct http_request *rq, const char *token)
 bool api_is_authorized(const struct http_request *rq, enum api_action action, const char *token,
                        bool is_trusted_peer)
 {
-    if (action == API_STATUS || action == API_METRICS || has_token(rq, token))
+    if (action == API_STATUS || action == API_READY || action == API_METRICS ||
+        has_token(rq, token))
         return true;
     return is_trusted_peer && !is_forwarded(rq);
 }

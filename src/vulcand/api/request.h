@@ -11,6 +11,7 @@
 enum api_action {
     API_NOT_FOUND,
     API_STATUS,
+    API_READY, /* It is the status, but fails until the routes of Kubernetes are there too. */
     API_METRICS,
     API_GET_SEVERITY,
     API_SET_SEVERITY,
