@@ -9,6 +9,7 @@ from harness.machines import Machines
 
 pytestmark = pytest.mark.slow
 
+FLOATING = "curl -sm 2 http://[fd00::200]:8181/none | grep 'not found'"
 CURL = "curl -fsS --cacert /etc/stead/pki/ca.pem --cert /etc/stead/pki/client.pem"
 
 
@@ -88,6 +89,12 @@ def test_a_copy_of_a_disk_does_not_take_over_its_running_original(site):
         site.b.sh("rm -r /var/lib/stead-fleet /etc/stead/pki")
 
 
+def test_both_share_a_floating_address(site):
+    site.a.sh("stead config set floating-address FD00:0::200; stead config set balancer-workers w")
+    site.w.until("systemctl is-active stead-vip && systemctl is-active stead-vulcand")
+    site.b.until(FLOATING)
+
+
 def test_a_worker_moves_while_its_pod_runs(site):
     site.w.sh("ip address add fd00::22/64 dev eth0 nodad; ip address del fd00::2/64 dev eth0")
     assert "stead move" in site.w.sh("stead doctor", status=None) and "stead move" in refusal(site.w, "stead leave")
@@ -99,11 +106,14 @@ def test_a_worker_moves_while_its_pod_runs(site):
 def test_the_only_server_boots_at_another_address_and_its_worker_follows(site):
     subnet = site.a.sh("grep SUBNET /run/flannel/subnet.env")
     site.a.poweroff()
+    site.b.until(FLOATING)
     site.a.boot("fd00::11")
     assert "unseal keys" in refusal(site.a, "stead move")
     assert "could not be told" not in site.a.sh("stead move", stdin=site.keys)
     assert site.a.sh("grep SUBNET /run/flannel/subnet.env") == subnet
     wait_ready(site.w)
+    site.w.sh("systemctl stop stead-vip")
+    site.b.until(FLOATING)
 
 
 def test_a_backup_is_restored_elsewhere_and_the_worker_is_told_where(site):
@@ -111,6 +121,8 @@ def test_a_backup_is_restored_elsewhere_and_the_worker_is_told_where(site):
     (site.b.root / "root/backup.tar").write_bytes(max((site.a.root / "var/backups/stead").glob("*.tar")).read_bytes())
     assert "still responds at fd00::11" in refusal(site.b, "stead restore /root/backup.tar")
     site.a.poweroff()
-    site.b.sh("stead restore /root/backup.tar", stdin=site.keys)
+    # A machine that cannot hold the floating address is restored all the same.
+    site.b.sh("mv /dev/net/tun{,.away}; stead restore /root/backup.tar; mv /dev/net/tun{.away,}", stdin=site.keys)
+    site.w.until(FLOATING)
     site.w.sh("stead move --server fd00::3")
     assert site.w.until("stead etcdctl get --print-value-only /shared/k") == "v"

@@ -60,18 +60,28 @@ static void add_service(struct plan *p, const struct service *s)
         plan_add(p, start_unit, s->unit, "enable and start %s", s->unit);
 }
 
-static void add_optional_services(struct plan *p)
+static void add_services(struct plan *p, bool restoring)
 {
     struct fleet *f = p->fleet;
 
     for (const struct service *s = services; s->name; s++) {
-        if (!s->optional || !service_applies(f, s))
+        if (!s->optional || !service_applies(f, s) || (restoring && service_waits_for_restore(s)))
             continue;
         if (strcmp(s->name, KUBE_SETTINGS) == 0 && programs_are_lost(f))
             plan_add(p, programs_fetch, NULL, "get Kubernetes' programs in %s again",
                      f->kubernetes_dir);
         add_service(p, s);
     }
+}
+
+static void add_optional_services(struct plan *p)
+{
+    add_services(p, false);
+}
+
+static void add_restored_services(struct plan *p)
+{
+    add_services(p, true);
 }
 
 static void add_stop_if_empty(struct plan *p, const char *unit, int state)
@@ -157,7 +167,7 @@ static struct entry entry_of(struct fleet *f, const struct goal *goal, enum step
         [STEP_START_ETCD] = {.service = "etcd"},
         [STEP_START_VAULT] = {.service = "vault"},
         [STEP_SHARE_SEAL_KEY] = {.add = vulcand_plan},
-        [STEP_START_SERVICES] = {.add = add_optional_services},
+        [STEP_START_SERVICES] = {.add = goal->restoring ? add_restored_services : add_optional_services},
         [STEP_START_BACKUPS] = {.add = backup_timer_plan_start},
         [STEP_SET_UP_KUBERNETES] = {kubernetes_set_up, "give Kubernetes the fleet's objects, and this server's Node"},
         [STEP_AWAIT_NODE] = {kubernetes_await_node, "wait until this machine's Node is ready"},

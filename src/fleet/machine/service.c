@@ -25,7 +25,13 @@ bool service_runs_on(const struct settings *settings, const struct machine *m,
 
 bool service_applies(const struct fleet *f, const struct service *s)
 {
-    return service_runs_on(&f->roster.settings, &f->self, s);
+    return service_runs_on(&f->roster.settings, &f->self, s) &&
+           !(f->stage == STAGE_RESTORING && service_waits_for_restore(s));
+}
+
+bool service_waits_for_restore(const struct service *s)
+{
+    return strcmp(s->name, "vip") == 0;
 }
 
 /* A settings file as it is, without the fleet's settings, and with them. */

@@ -42,6 +42,9 @@ const struct service *service_find(const char *name);
 bool service_runs_on(const struct settings *settings, const struct machine *m,
                      const struct service *s);
 bool service_applies(const struct fleet *f, const struct service *s);
+/* Whether a restore leaves the service to the agent. The new machine may be unable to hold floating
+ * addresses, and nobody can unset them until the restore has ended. */
+bool service_waits_for_restore(const struct service *s);
 
 /* Returns an object with those limits in this server's etcd.yaml that all members should share. */
 struct json *service_etcd_limits(struct fleet *f);
