@@ -26,6 +26,12 @@ def site() -> Iterator[Site]:
 
 def test_only_the_server_gets_the_address(site: Site) -> None:
     assert "the machine w" in refusal(site.a, f"stead config set floating-address {site.w.address}")
+    site.w.sh("ip address add 10.0.0.99/24 dev eth0")
+    for verdict in "accept", "drop", "reject with icmp type admin-prohibited":
+        site.w.sh(f"nft 'add table ip t; add chain ip t i {{ type filter hook input priority 0; ip daddr 10.0.0.99 {verdict}; }}'")
+        assert "is in use" in refusal(site.a, "stead config set floating-address 10.0.0.99")
+        site.w.sh("nft delete table ip t")
+    assert "cannot ask for" in site.a.sh("stead config set --dry-run floating-address 192.0.2.7 2>&1")
     assert site.a.sh(STATES).split() == ["active", "inactive"]
     site.a.sh(f"stead config set floating-address {ADDRESS}")
     site.w.until(f"stead status | grep '^floating *{ADDRESS} on a$'")
@@ -38,8 +44,12 @@ def test_only_the_server_gets_the_address(site: Site) -> None:
 def test_a_named_worker_serves_but_cannot_change_routes(site: Site) -> None:
     assert "server" in refusal(site.w, "stead config set balancer-workers w")
     add_tls_host(site.a)
+    site.w.sh("nft 'add table inet f; add chain inet f i { type filter hook input priority 0; policy drop; }'; stead firewall --apply")
     site.a.sh("stead config set balancer-workers w")
     wait_tls_host(site.w)
+    site.a.until("stead status | grep 'stead firewall --apply'")
+    site.w.sh("stead firewall --apply")
+    assert "no etcd or vault" in refusal(site.a, f"stead config set names {ADDRESS}")
     site.a.until("stead status")
     site.w.sh(f"cp /etc/stead/pki/vulcand.pem /root; {AS_VULCAND} del vulcand/acme/none")
     assert "permission denied" in refusal(site.w, f"{AS_VULCAND} del vulcand/frontends/none")
@@ -48,6 +58,21 @@ def test_a_named_worker_serves_but_cannot_change_routes(site: Site) -> None:
     site.a.sh("systemctl stop stead-vulcand")
     site.w.until(HOLDS)
     site.a.sh("systemctl start stead-vulcand")
+
+
+def test_a_frozen_vulcand_loses_the_address_and_status_says_so(site: Site) -> None:
+    site.w.sh(f"{HOLDS}; systemctl kill -s STOP stead-vulcand")
+    site.a.until(HOLDS)
+    site.a.until("stead status | grep 'w: stead-vip reports: check'")
+    site.w.sh("systemctl kill -s CONT stead-vulcand")
+
+
+def test_the_check_follows_an_api_that_the_operator_has_moved(site: Site) -> None:
+    site.a.sh(f"sed -i 's/-apiInterface 127.0.0.1/-apiInterface {site.a.address}/' /etc/stead/vulcand.env; systemctl restart stead-vulcand")
+    site.w.until(HOLDS)
+    site.w.sh("systemctl stop stead-vulcand")
+    site.a.until(HOLDS)
+    site.w.sh("systemctl start stead-vulcand")
 
 
 def test_the_new_settings_reach_the_worker(site: Site) -> None:

@@ -15,7 +15,9 @@ Site = types.SimpleNamespace
 
 GET = "curl -fsm 5 -H Host:web.test"
 SHOWS = "test \"$(stead kubectl get ingress web -o jsonpath={{.status..ip}})\" = '{}'"
-LIST_SECRETS = "curl -sI -X GET --cacert /etc/stead/pki/kube-ca.pem --cert /root/kube-vulcand.pem https://127.0.0.1:2393/api/v1/secrets"
+API = "curl -si --cacert /etc/stead/pki/kube-ca.pem --cert /root/kube-vulcand.pem https://127.0.0.1:2393/api/v1"
+LIST_SECRETS = f"{API}/namespaces/stead-balancers/secrets"
+COPIES = "test $(stead kubectl get secrets -n stead-balancers -o name | wc -l) = {}"
 
 
 @pytest.fixture(scope="module")
@@ -56,10 +58,43 @@ def test_a_named_worker_serves_the_floating_addresses(site: Site) -> None:
     site.a.until("stead status")
 
 
+def test_the_worker_reads_only_the_secrets_of_routes(site: Site) -> None:
+    site.a.sh("stead kubectl create ingress tls --rule='tls.test/*=web:80,tls=used'")
+    for secret, unit in ("unused", "ca"), ("used", "first"), ("used", "renewed"):
+        site.a.sh(f"""cd /root; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout k -out c \
+            -subj /OU={unit}/CN=tls.test -addext subjectAltName=DNS:tls.test
+            stead kubectl create secret tls {secret} --cert c --key k --dry-run=client -o yaml | stead kubectl apply -f -""")
+        if secret == "used":
+            site.w.until(f"openssl s_client -connect 127.0.0.1:443 -servername tls.test </dev/null | grep 'OU *= *{unit}'")
+    site.a.sh(COPIES.format(1))
+    site.w.sh("cp /etc/stead/pki/kube-vulcand.pem /root")
+    for path in "secrets", "configmaps", "namespaces/default/secrets/unused":
+        assert " 403" in site.w.sh(f"{API}/{path}").splitlines()[0]
+    for program, resource in ("vulcand", "ingresses"), ("vip", "services"):
+        for machine, status in (site.a, 0), (site.w, 1):
+            user = machine.sh(f"openssl x509 -noout -subject -in /etc/stead/pki/kube-{program}.pem").split("=")[-1].strip()
+            site.a.sh(f"stead kubectl auth can-i patch {resource} --subresource=status --as={user}", status=status)
+    assert "forbidden" not in site.w.sh("journalctl -u stead-vulcand -u stead-vip --since=-10s")
+
+
+def test_a_vulcand_without_routes_gives_way(site: Site) -> None:
+    """It reaches the API server through the agent."""
+    site.a.sh("""systemctl kill -s STOP stead-fleet; trap 'systemctl kill -s CONT stead-fleet' EXIT
+        systemctl restart stead-vulcand; curl -f localhost:8182/v2/status; curl -i localhost:8182/v2/ready | grep ' 503'
+        ! ip address | grep 10.0.0.100""")
+    site.a.until("curl -f localhost:8182/v2/ready")
+
+
+def test_the_servers_restore_a_deleted_binding(site: Site) -> None:
+    site.a.sh("stead kubectl delete clusterrolebinding stead:vulcand-reader:fleet")
+    site.a.until("sleep 3; stead kubectl get clusterrolebinding stead:vulcand-reader:fleet")
+
+
 def test_its_certificate_loses_its_rights(site: Site) -> None:
-    assert " 200" in site.w.sh(f"cp /etc/stead/pki/kube-vulcand.pem /root; {LIST_SECRETS} | head -1")
+    assert " 200" in site.w.sh(f"{LIST_SECRETS} | head -1")
     site.a.sh("stead config unset balancer-workers")
     site.w.until(f"{LIST_SECRETS} | grep '^HTTP.* 403'")
+    site.a.until(COPIES.format(0))
 
 
 def test_only_an_administrator_opens_other_ports(site: Site) -> None:

@@ -12,6 +12,9 @@
 #include "fleet/core/balancers.h"
 #include "fleet/fleet.h"
 
+/* The servers' vulcands copy the Secrets of routes there, and those of workers read no others. */
+#define BALANCER_NAMESPACE "stead-balancers"
+
 /* These are for the table of services. */
 int balancer_write_vulcand_flags(struct fleet *f, struct err *e);
 int balancer_write_vip_files(struct fleet *f, struct err *e);
@@ -28,11 +31,15 @@ int balancer_end(struct fleet *f, struct err *e);
 /* Returns a report's array of the floating addresses that this machine holds, or NULL if it lacks
  * the package. */
 struct json *balancer_report(struct fleet *f);
+/* Returns a warning if this worker's firewall keeps its clients out, or NULL. */
+const char *balancer_firewall_warning(struct fleet *f);
 
-/* Does balancers_check_fleet, and returns ERR_CONFIG if a machine could not obey the setting. */
+/* Does balancers_check_fleet. Returns ERR_CONFIG if a machine could not obey the setting, and
+ * ERR_IN_USE for another machine's address. */
 int balancer_check_setting(struct fleet *f, const char *key, const char *value, struct err *e);
 /* A server gives the balancers their rights in etcd and Kubernetes with this, takes them from all
- * other machines, and tells vulcand its addresses. It sends nothing unless these have changed. */
+ * other machines, and tells vulcand its addresses. Without a change, it sends only once a minute.
+ */
 int balancer_publish(struct fleet *f, struct err *e);
 
 #endif

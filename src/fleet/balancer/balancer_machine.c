@@ -5,6 +5,7 @@
 #include "fleet/client/unit.h"
 #include "fleet/core/address.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/firewall/rules.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/vulcand.h"
 
@@ -37,10 +38,25 @@ int balancer_write_vulcand_flags(struct fleet *f, struct err *e)
     const char *flags =
         text_fmt(&f->a,
                  "KUBE_ARGUMENTS=\"-kubeAPI %s -kubeCaFile %s -kubeCertFile %s -kubeKeyFile %s "
-                 "-kubeService kube-system/vulcand\"\n",
-                 text_url(&f->a, LOOPBACK, PORT_KUBE_PROXY), KUBE_CA_FILE, KUBE_CERT, KUBE_CERT);
+                 "-kubeService kube-system/vulcand %s " BALANCER_NAMESPACE "\"\n",
+                 text_url(&f->a, LOOPBACK, PORT_KUBE_PROXY), KUBE_CA_FILE, KUBE_CERT, KUBE_CERT,
+                 f->self.role == ROLE_SERVER ? "-kubeCopyTo" : "-kubeCopiesFrom");
 
     return fleet_write_file(f, VULCAND_FLAGS, has(f, ADDON_INGRESS) ? flags : "", 0600, NULL, e);
+}
+
+/* The operator may have moved vulcand's API. Without its settings, vulcand fails any check. */
+static const char *api_address(struct fleet *f)
+{
+    const char *text = "";
+
+    (void)fleet_read_file(f, service_find("vulcand")->path, &text, NULL);
+    const char *host =
+        address_canonical(&f->a, balancers_own_flag(&f->a, text, "apiInterface") ?: "");
+    const char *port = balancers_own_flag(&f->a, text, "apiPort") ?: "8182";
+    const bool is_specific = address_family(host) && host[strspn(host, "0.:")];
+    return text_host_port(&f->a, is_specific ? host : LOOPBACK,
+                          (uint16_t)strtoul(port, NULL, 10) ?: 8182);
 }
 
 static const char *vip_flags(struct fleet *f)
@@ -48,13 +64,14 @@ static const char *vip_flags(struct fleet *f)
     const char *addresses = setting(f, FLOATING_KEY), *pool = setting(f, POOL_KEY);
 
     if (*addresses)
-        addresses = text_fmt(&f->a, " --address=%s --check=tcp://" LOOPBACK ":8182", addresses);
+        addresses =
+            text_fmt(&f->a, " --address=%s --check=http://%s/v2/ready", addresses, api_address(f));
     if (*pool)
         pool = text_fmt(&f->a,
                         " --pool=%s --node=%s --api=%s --api-ca=%s --api-cert=%s "
-                        "--service-check=http://" LOOPBACK ":10256/livez",
+                        "--service-check=http://" LOOPBACK ":10256/livez%s",
                         pool, f->self.name, text_url(&f->a, LOOPBACK, PORT_KUBE_PROXY),
-                        KUBE_CA_FILE, VIP_CERT);
+                        KUBE_CA_FILE, VIP_CERT, f->self.role == ROLE_SERVER ? "" : " --read-only");
     return text_fmt(&f->a, "VIP_FLAGS=\"--bind=%s --peers-file=%s --key-file=%s%s%s\"\n",
                     f->self.address, VIP_PEERS, VIP_KEY, addresses, pool);
 }
@@ -144,6 +161,22 @@ int balancer_switch(struct fleet *f, struct err *e)
     if (r < 0 || !has(f, "vulcand"))
         return r ?: balancer_end(f, e);
     return service_set_up(f, service_find("vulcand"), e) ?: unit_reload(f, e);
+}
+
+const char *balancer_firewall_warning(struct fleet *f)
+{
+    struct json *last = NULL;
+    struct err e = {0};
+    const char *text;
+
+    if (f->self.role == ROLE_SERVER || !has(f, "vulcand") || !exists(FIREWALL_STATE_FILE))
+        return NULL;
+    if (fleet_read_file(f, FIREWALL_STATE_FILE, &text, &e)
+            ?: json_parse_object(&f->a, slice_str(text), &last, &e))
+        return text_fmt(&f->a, "check the firewall: %s", e.msg);
+    return json_get_bool(last, "balancer", false)
+               ? NULL
+               : "its firewall was opened without the load balancer's ports";
 }
 
 struct json *balancer_report(struct fleet *f)

@@ -1,7 +1,9 @@
 /* What the servers do for the balancers. */
 #include "fleet/balancer/balancer.h"
 
+#include "base/log.h"
 #include "fleet/client/etcd.h"
+#include "fleet/client/host.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/address.h"
 #include "fleet/core/identity.h"
@@ -10,17 +12,57 @@
 #include "fleet/status/report.h"
 
 #define DIGEST_FILE RUN_DIR "/balancers"
+#define RENEW_S     60 /* Objects that were deleted or restored are right again after this time. */
 #define RBAC        "rbac.authorization.k8s.io/v1"
 #define SERVICE     "/api/v1/namespaces/kube-system/services/vulcand"
 
-/* Each certificate is bound by its name, because Kubernetes cannot revoke one. */
+#define RULE(group, resources, verbs)                                                              \
+    "{apiGroups: ['" group "'], resources: [" resources "], verbs: [" verbs "]},"
+#define READ(group, resources) RULE(group, resources, "list, watch")
+
+/* Each certificate is bound by its name, because Kubernetes cannot revoke one. A worker writes
+ * nothing: a patch of a status can also set annotations, and so name a Secret to be copied. */
+/* clang-format off */
 static const struct binding {
-    const char *identity, *role, *kind, *collection;
+    enum role holder;
+    const char *identity, *role;
+    const char *namespace; /* It is NULL for the whole cluster. */
+    const char *rules;     /* It is NULL for the roles of dist/kubernetes. */
 } bindings[] = {
-    {"kube-vulcand", "stead:vulcand", "ClusterRole", "clusterrolebindings"},
-    {"kube-vip", "stead:vip", "ClusterRole", "clusterrolebindings"},
-    {"kube-vip", "stead:vip", "Role", "namespaces/kube-system/rolebindings"},
+    {ROLE_SERVER, "kube-vulcand", "stead:vulcand"},
+    {ROLE_SERVER, "kube-vip", "stead:vip"},
+    {ROLE_SERVER, "kube-vip", "stead:vip", "kube-system"},
+    {ROLE_WORKER, "kube-vip", "stead:vip-reader", NULL, READ("", "services") READ("discovery.k8s.io", "endpointslices")},
+    {ROLE_WORKER, "kube-vulcand", "stead:vulcand-reader", NULL,
+     READ("", "namespaces, services") READ("discovery.k8s.io", "endpointslices")
+     READ("networking.k8s.io", "ingressclasses, ingresses") READ("gateway.networking.k8s.io", "'*'")},
+    {ROLE_WORKER, "kube-vulcand", "stead:vulcand-reader", BALANCER_NAMESPACE, READ("", "secrets, configmaps")},
+    {ROLE_SERVER, "kube-vulcand", "stead:vulcand", BALANCER_NAMESPACE, RULE("", "secrets, configmaps", "create, update, delete")},
 };
+/* clang-format on */
+
+/* Its announcements would take the address from its owner, which may be the router. */
+static int check_unused(struct fleet *f, const char *addresses, struct err *e)
+{
+    for (struct slice item; address_list_next(&addresses, &item);) {
+        const char *address = text_copy(&f->a, item);
+        if (balancers_reserve(&f->roster.settings, address))
+            continue;
+        const int r = host_probe_neighbor(address, e);
+        if (r < 0)
+            return r;
+        if (r == NEIGHBOR_PRESENT)
+            return err_say(e, ERR_IN_USE,
+                           "%s is in use; if you have just freed it, try again in a minute",
+                           address);
+        if (r == NEIGHBOR_UNKNOWN)
+            fprintf(stderr,
+                    "Warning: this machine cannot ask for %s on its link. Make sure that it is "
+                    "unused, and in the machines' network.\n",
+                    address);
+    }
+    return 0;
+}
 
 /* A machine that is away does not count, so that it cannot keep a worker on the list. */
 int balancer_check_setting(struct fleet *f, const char *key, const char *value, struct err *e)
@@ -39,7 +81,7 @@ int balancer_check_setting(struct fleet *f, const char *key, const char *value, 
             return err_say(e, ERR_CONFIG,
                            "%s has an older release, or lacks the package stead-vulcand", m->name);
     }
-    return 0;
+    return strcmp(key, FLOATING_KEY) == 0 ? check_unused(f, value, e) : 0;
 }
 
 static bool is_entitled(const struct fleet *f, const struct machine *m, const struct identity *id)
@@ -91,28 +133,42 @@ static int publish_users(struct fleet *f, struct err *e)
     return r;
 }
 
-static const char *subjects(struct fleet *f, const char *identity)
+static const char *subjects(struct fleet *f, const char *identity, enum role role)
 {
     const struct identity *id = identity_find(identity);
     const char *list = "";
 
     roster_each (m, &f->roster)
-        if (is_entitled(f, m, id))
+        if (m->role == role && is_entitled(f, m, id))
             list = text_fmt(&f->a, "%s{kind: User, name: '%s'},", list,
                             identity_common_name(&f->a, id, m));
     return list;
 }
 
+/* kind is Role or RoleBinding, and resource is its plural in lower case. */
+static int apply_rbac(struct fleet *f, const struct binding *b, const char *kind,
+                      const char *resource, const char *name, const char *members, struct err *e)
+{
+    const char *scope = b->namespace ? text_fmt(&f->a, "namespaces/%s/", b->namespace) : "cluster";
+    const char *yaml =
+        text_fmt(&f->a, "apiVersion: " RBAC "\nkind: %s%s\nmetadata: {name: '%s'}\n%s\n",
+                 b->namespace ? "" : "Cluster", kind, name, members);
+
+    return kubernetes_apply(f, text_fmt(&f->a, "/apis/" RBAC "/%s%s/%s", scope, resource, name),
+                            yaml, KUBE_QUICK_MS, e);
+}
+
 static int publish_binding(struct fleet *f, const struct binding *b, struct err *e)
 {
-    const char *path = text_fmt(&f->a, "/apis/" RBAC "/%s/%s:fleet", b->collection, b->role);
-    const char *yaml =
-        text_fmt(&f->a,
-                 "apiVersion: " RBAC "\nkind: %sBinding\nmetadata: {name: '%s:fleet'}\n"
-                 "roleRef: {kind: %s, name: '%s'}\nsubjects: [%s]\n",
-                 b->kind, b->role, b->kind, b->role, subjects(f, b->identity));
+    const char *name = text_fmt(&f->a, "%s:fleet", b->role);
+    const char *members = text_fmt(&f->a, "roleRef: {kind: %s, name: '%s'}\nsubjects: [%s]",
+                                   b->namespace ? "Role" : "ClusterRole", b->role,
+                                   subjects(f, b->identity, b->holder));
+    int r = 0;
 
-    return kubernetes_apply(f, path, yaml, KUBE_QUICK_MS, e);
+    if (b->rules)
+        r = apply_rbac(f, b, "Role", "roles", b->role, text_fmt(&f->a, "rules: [%s]", b->rules), e);
+    return r ?: apply_rbac(f, b, "RoleBinding", "rolebindings", name, members, e);
 }
 
 /* vulcand copies this Service's addresses to each status, so it needs no restart when they change.
@@ -136,23 +192,51 @@ static const char *service(struct fleet *f)
                     list);
 }
 
+/* The namespace exists even without workers, so that no tenant can take its name. */
+static int publish_objects(struct fleet *f, struct err *e)
+{
+    const char *namespace =
+        text_fmt(&f->a,
+                 "apiVersion: v1\nkind: Namespace\n"
+                 "metadata: {name: " BALANCER_NAMESPACE ", labels: {stead/copies: '%s'}}\n",
+                 *subjects(f, "kube-vulcand", ROLE_WORKER) ? "true" : "false");
+
+    if (!f->roster.settings.kubernetes.addons)
+        return 0;
+    int r =
+        kubernetes_apply(f, "/api/v1/namespaces/" BALANCER_NAMESPACE, namespace, KUBE_QUICK_MS, e);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(bindings); i++)
+        r = publish_binding(f, &bindings[i], e);
+    if (r < 0 || !settings_have_service(&f->roster.settings, ADDON_INGRESS))
+        return r;
+    return kubernetes_apply(f, SERVICE, service(f), KUBE_QUICK_MS, e)
+               ?: kubernetes_apply(f, SERVICE "/status", service(f), KUBE_QUICK_MS, e);
+}
+
+/* The file outlasts `stead leave`, but the machine's key does not. */
+static const char *digest_of_wanted(struct fleet *f)
+{
+    const char *all =
+        text_fmt(&f->a, "%s %s %s", f->self.key, subjects(f, "vulcand", ROLE_WORKER), service(f));
+
+    for (const struct binding *b = bindings; b < bindings + ARRAY_LEN(bindings); b++)
+        all = text_fmt(&f->a, "%s %s", all, subjects(f, b->identity, b->holder));
+    return text_sha256(&f->a, all);
+}
+
 /* A server whose roster was out of date mends its own work in its next round. */
 int balancer_publish(struct fleet *f, struct err *e)
 {
-    const struct settings *s = &f->roster.settings;
-    const char *yaml = service(f), *published;
-    const char *digest =
-        text_sha256(&f->a, text_fmt(&f->a, "%s %s %s %s", subjects(f, "vulcand"),
-                                    subjects(f, "kube-vulcand"), subjects(f, "kube-vip"), yaml));
+    const char *digest = digest_of_wanted(f), *published = "";
+    const char *stamp = text_fmt(&f->a, "%s %" PRId64, digest, fleet_now_s() / RENEW_S);
+    int r = 0;
 
-    if (!settings_have_service(s, "vulcand") ||
-        (fleet_read_file(f, DIGEST_FILE, &published, e) == 0 && strcmp(published, digest) == 0))
+    if (!settings_have_service(&f->roster.settings, "vulcand"))
         return 0;
-    int r = fleet_remove_file(DIGEST_FILE, e) ?: publish_users(f, e);
-    for (size_t i = 0; r == 0 && s->kubernetes.addons && i < ARRAY_LEN(bindings); i++)
-        r = publish_binding(f, &bindings[i], e);
-    if (r == 0 && settings_have_service(s, ADDON_INGRESS))
-        r = kubernetes_apply(f, SERVICE, yaml, KUBE_QUICK_MS, e)
-                ?: kubernetes_apply(f, SERVICE "/status", yaml, KUBE_QUICK_MS, e);
-    return r ?: fleet_write_file(f, DIGEST_FILE, digest, 0600, NULL, e);
+    if (fleet_read_file(f, DIGEST_FILE, &published, e) < 0 ||
+        !slice_starts(slice_str(published), slice_str(digest)))
+        r = fleet_remove_file(DIGEST_FILE, e) ?: publish_users(f, e) ?: publish_objects(f, e);
+    else if (strcmp(published, stamp) != 0 && publish_objects(f, e) < 0)
+        log_warn("agent", "the balancers' objects cannot be checked", LOG_STR("error", e->msg));
+    return r ?: fleet_write_file(f, DIGEST_FILE, stamp, 0600, NULL, e);
 }

@@ -7,14 +7,20 @@
 #include <net/route.h>
 
 #include <linux/in6.h> /* It has to follow libc's headers. */
+#include <linux/rtnetlink.h>
 
 #include "fleet/core/address.h"
 #include "fleet/core/pod_network.h"
 #include "io/lookup.h"
+#include "net/nl.h"
 
 /* No route but a default one leads to these addresses of RFC 5737 and RFC 3849. */
 #define ELSEWHERE    "203.0.113.1"
 #define ELSEWHERE_V6 "2001:db8:ffff::1"
+
+#define PORT_DISCARD     9
+#define NEIGHBOR_WAIT_MS 12000 /* The kernel needs eight seconds to give up an old neighbor. */
+#define NEIGHBOR_POLL_MS 100
 
 static const char *address_text(struct fleet *f, const struct sockaddr *sa)
 {
@@ -184,6 +190,48 @@ int host_check_port(const char *address, unsigned port, struct err *e)
     return err_say(e, ERR_CONFIG,
                    "another program listens on %s:%u; 'ss -ltnp sport = :%u' names it", address,
                    port, port);
+}
+
+struct neighbor {
+    struct ip ip;
+    unsigned states; /* It has the NUD_ bits of all interfaces. */
+};
+
+static void on_neighbor(void *ctx, const struct nlmsghdr *h)
+{
+    struct neighbor *n = ctx;
+    const struct ndmsg *info = NLMSG_DATA(h);
+    const struct ip ip = ip_from_bytes(nl_attr(h, sizeof *info, NDA_DST));
+
+    if (ip_eq(&ip, &n->ip))
+        n->states |= info->ndm_state;
+}
+
+/* An empty datagram makes the kernel ask by ARP or NDP, which a firewall does not hide. */
+int host_probe_neighbor(const char *address, struct err *e)
+{
+    const struct sockaddr_storage sa = address_socket(address, PORT_DISCARD);
+    cleanup_close int nl = nl_open(NETLINK_ROUTE);
+    cleanup_close int fd = socket(sa.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    int r = MIN(nl, 0);
+
+    if (host_check_address(address, &(struct err){0}) == 0)
+        return NEIGHBOR_PRESENT;
+    if (fd < 0 || sendto(fd, "", 0, MSG_DONTROUTE, (const struct sockaddr *)&sa, sizeof sa) < 0)
+        return NEIGHBOR_UNKNOWN;
+    for (int i = 0; r == 0 && i < NEIGHBOR_WAIT_MS / NEIGHBOR_POLL_MS; i++) {
+        struct neighbor n = {ip_from_sockaddr((const struct sockaddr *)&sa)};
+        const struct ndmsg info = {.ndm_family = n.ip.family};
+        NL_MSG(m, 64);
+        usleep(NEIGHBOR_POLL_MS * 1000);
+        nl_begin(&m, RTM_GETNEIGH, NLM_F_DUMP, &info, sizeof info);
+        r = nl_talk(nl, &m, on_neighbor, &n);
+        if (n.states & NUD_REACHABLE)
+            return NEIGHBOR_PRESENT;
+        if (r == 0 && !(n.states & (NUD_INCOMPLETE | NUD_DELAY | NUD_PROBE)))
+            return n.states & NUD_FAILED ? NEIGHBOR_ABSENT : NEIGHBOR_UNKNOWN;
+    }
+    return r < 0 ? err_set(e, r, "list this machine's neighbors") : NEIGHBOR_UNKNOWN;
 }
 
 int host_resolve(struct fleet *f, const char *name, const char **ret, struct err *e)

@@ -22,6 +22,10 @@ int host_check_address(const char *address, struct err *e);
 /* Checks that the interface with that address has one of each family of the pods'
  * network, and that it keeps its IPv6 routes once pods run. Without flannel it returns 0. */
 int host_check_pod_network(struct fleet *f, const char *address, struct err *e);
+/* Finds out within seconds whether a machine has the address, or had it in the last minute. That is
+ * unknown outside this machine's Ethernet networks. Returns one of these, or a negated errno. */
+enum { NEIGHBOR_ABSENT, NEIGHBOR_PRESENT, NEIGHBOR_UNKNOWN };
+int host_probe_neighbor(const char *address, struct err *e);
 /* Checks that a TCP server could listen there. */
 int host_check_port(const char *address, unsigned port, struct err *e);
 /* Gives the canonical address of a name or an address. Of several, it prefers those to which there

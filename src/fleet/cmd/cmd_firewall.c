@@ -310,6 +310,9 @@ static int remember_sources(struct fleet *f, const struct options *o, struct err
         json_add(clients, json_cstr(&f->a, *text));
     json_set_cstr(last, "from", from);
     json_set_cstr(last, "clients", clients);
+    json_set_cstr(last, "balancer",
+                  json_bool(&f->a, f->stage != STAGE_NONE &&
+                                       balancers_name(&f->roster.settings, f->self.name)));
     json_set_cstr(last, "kubernetes",
                   json_bool(&f->a, settings_have_kubernetes(&f->roster.settings)));
     return fleet_write_file(f, FIREWALL_STATE_FILE, text_copy(&f->a, json_text(&f->a, last)), 0644,

@@ -2,10 +2,12 @@
 
 #include "fleet/core/address.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/core/merge.h"
 #include "fleet/core/names.h"
 
 #define ADDRESSES_MAX 16                 /* stead-vip takes no more. */
 #define WORKERS_MAX   (32 - SERVERS_MAX) /* stead-vip has at most 32 candidates. */
+#define SEPARATORS    " \t\r\n\"'\\="
 
 struct range {
     struct ip first, last;
@@ -17,6 +19,12 @@ static char *copy_setting(const struct settings *s, const char *key)
     const struct slice value = settings_shared(s, key);
 
     return value.n ? xasprintf("%.*s", SLICE_ARG(value)) : xstrdup("");
+}
+
+static char *copy_after_change(const struct settings *s, const char *key, const char *changed_key,
+                               const char *value)
+{
+    return strcmp(key, changed_key) == 0 ? xstrdup(value) : copy_setting(s, key);
 }
 
 bool balancers_name(const struct settings *s, const char *name)
@@ -117,10 +125,29 @@ static int check_workers(const struct roster *r, const char *value, struct err *
     return 1;
 }
 
+/* Clients of etcd and vault would fail whenever a worker holds their address. */
+static int check_server_names(const struct settings *s, const char *key, const char *value,
+                              struct err *e)
+{
+    cleanup_free char *names = copy_after_change(s, NAMES_KEY, key, value);
+    cleanup_free char *floating = copy_after_change(s, FLOATING_KEY, key, value);
+    cleanup_free char *workers = copy_after_change(s, BALANCERS_KEY, key, value);
+
+    if (!*workers || !overlap(names, floating))
+        return 0;
+    return err_say(e, ERR_USAGE,
+                   "with " BALANCERS_KEY
+                   ", no floating address can be among the servers' " NAMES_KEY
+                   ", because a worker has no etcd or vault");
+}
+
 int balancers_check_fleet(const struct roster *r, const char *key, const char *value, struct err *e)
 {
     const struct settings *s = &r->settings;
 
+    if (names_have(BALANCERS_KEY "," FLOATING_KEY "," NAMES_KEY, key) &&
+        check_server_names(s, key, value, e) < 0)
+        return ERR_USAGE;
     if (!names_have(BALANCERS_KEY "," FLOATING_KEY "," POOL_KEY, key))
         return 0;
     if (!settings_have_service(s, "vulcand"))
@@ -145,4 +172,20 @@ bool balancers_reserve(const struct settings *s, const char *address)
     cleanup_free char *pool = copy_setting(s, POOL_KEY);
 
     return overlap(floating, address) || overlap(pool, address);
+}
+
+const char *balancers_own_flag(struct arena *a, const char *settings, const char *name)
+{
+    const char *at =
+        text_copy(a, merge_get(MERGE_ENV, slice_str(settings), SLICE_LIT("ARGUMENTS")));
+    const char *value = NULL;
+
+    for (bool is_value = false; *(at += strspn(at, SEPARATORS));) {
+        const struct slice word = slice_of(at, strcspn(at, SEPARATORS));
+        if (is_value)
+            value = text_copy(a, word);
+        is_value = *at == '-' && slice_eq_str(slice_skip(word, strspn(at, "-")), name);
+        at += word.n;
+    }
+    return value;
 }

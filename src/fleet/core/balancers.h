@@ -23,10 +23,13 @@ bool machine_has_service(const struct settings *s, const struct machine *m, cons
 int balancers_check_names(const char *value, struct err *e);
 int balancers_check_addresses(const char *value, struct err *e);
 int balancers_check_pool(const char *value, struct err *e);
-/* Checks such a value against the fleet. Returns 1 if it fits, 0 for another key, or ERR_USAGE. */
+/* Checks such a value, or one of `names`, against the fleet. Returns 1 if it fits, 0 for another
+ * key, or ERR_USAGE. */
 int balancers_check_fleet(const struct roster *r, const char *key, const char *value,
                           struct err *e);
 /* Whether the address is a floating one, or lies in the pool. */
 bool balancers_reserve(const struct settings *s, const char *address);
+/* Returns the last value of a flag among the ARGUMENTS in the text of vulcand.env, or NULL. */
+const char *balancers_own_flag(struct arena *a, const char *settings, const char *name);
 
 #endif

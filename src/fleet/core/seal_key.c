@@ -1,12 +1,11 @@
 #include "fleet/core/seal_key.h"
 
 #include "base/hex.h"
+#include "fleet/core/balancers.h"
 #include "fleet/core/fleet_limits.h"
 #include "fleet/core/merge.h"
 #include "wire/json/go_member.h"
 #include "wire/secretbox.h"
-
-#define SEPARATORS " \t\r\n\"'\\="
 
 static bool decode_key(struct slice text, uint8_t ret[SEAL_KEY_BYTES])
 {
@@ -18,16 +17,10 @@ const char *seal_key_of_settings(struct arena *a, const char *settings)
 {
     const struct slice text = slice_str(settings);
     struct slice key = slice_trim(merge_get(MERGE_ENV, text, SLICE_LIT("VULCAND_SEAL_KEY")), "\"'");
-    const char *at = text_copy(a, merge_get(MERGE_ENV, text, SLICE_LIT("ARGUMENTS")));
+    const char *flag = balancers_own_flag(a, settings, "sealKey");
     uint8_t bytes[SEAL_KEY_BYTES];
 
-    for (bool is_key = false; *(at += strspn(at, SEPARATORS));) {
-        const struct slice word = slice_of(at, strcspn(at, SEPARATORS));
-        if (is_key)
-            key = word;
-        is_key = slice_eq_str(word, "-sealKey") || slice_eq_str(word, "--sealKey");
-        at += word.n;
-    }
+    key = flag ? slice_str(flag) : key;
     const char *found = decode_key(key, bytes) ? text_hex(a, slice_of(bytes, sizeof bytes)) : "";
     explicit_bzero(bytes, sizeof bytes);
     return found;

@@ -257,7 +257,7 @@ static void observe_clients(struct fleet *f, bool patient, struct facts *facts)
     r = r ?: check_current(f, facts, "skydns", &e) ?: check_current(f, facts, "vulcand", &e);
     if (r < 0)
         facts->client_failure = text_fmt(&f->a, "%s", e.msg);
-    facts->warning = facts->warning ?: move_pods_warning(f);
+    facts->warning = facts->warning ?: balancer_firewall_warning(f) ?: move_pods_warning(f);
     set_warning(f, facts, "flanneld", own_complaint(f, "flannel"));
 }
 
@@ -346,6 +346,9 @@ static struct json *make(struct fleet *f, enum report_kind kind)
     struct json *floating = balancer_report(f);
     if (floating)
         json_set_cstr(report, "floating", floating);
+    const char *complaint = own_complaint(f, "vip");
+    if (*complaint)
+        json_set_cstr(report, "floating_problem", json_cstr(&f->a, complaint));
     guard_correct_report(f, &f->self, report);
     return report;
 }

@@ -203,6 +203,11 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     if (*webhook)
         judge_add(j, j->notes, r->machine, text_fmt(j->a, "the webhook fails: %s", webhook),
                   "It is tried again. Check the receiver and the setting.");
+    /* It is a note, because all balancers complain when one of them is away. */
+    const char *floating = status_clean(j->a, json_get_str(r->json, "floating_problem"));
+    if (*floating && !own->n)
+        judge_add(j, j->notes, r->machine, text_fmt(j->a, "stead-vip reports: %s", floating),
+                  "'stead logs vip' says more.");
     const char *drift = config_describe_drift(j->a, j->in->settings, r->machine, r->json);
     if (drift)
         add_problem(j, row, r->machine, drift, "Type 'stead config apply' on a server.");

@@ -35,6 +35,7 @@ const char *status_advice(const char *problem)
     static const struct {
         const char *pattern, *advice;
     } table[] = {
+        {"its firewall was opened without *", "Type 'stead firewall --apply' there."},
         {"waiting for the application *cannot be checked*",
          "It may be well. Type 'stead doctor' there to see what keeps it from being checked."},
         {"waiting for the application *",
