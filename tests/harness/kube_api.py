@@ -14,23 +14,26 @@ class KubeApi(Web):
         self.objects: dict[str, dict[Any, Any]] = collections.defaultdict(dict)
         self.events: dict[str, list[bytes]] = collections.defaultdict(list)
         self.refused: set[str] = set()
-        self.changed = threading.Condition()
+        self.objects_lock = threading.RLock()
+        # One condition for all would wake every watch, which delays an event by milliseconds.
+        self.changed: dict[str, threading.Condition] = collections.defaultdict(lambda: threading.Condition(self.objects_lock))
         super().__init__(**how)
 
     def put(self, kind: str, item: dict[str, Any], event: str = "MODIFIED") -> None:
-        with self.changed:
+        with self.objects_lock:
             metadata = item["metadata"] | {"resourceVersion": str(len(self.events[kind]) + 1)}
             key = metadata.get("namespace"), metadata["name"]
             self.objects[kind][key] = item = item | {"metadata": metadata}
             if event == "DELETED":
                 del self.objects[kind][key]
             self.events[kind].append(json.dumps({"type": event, "object": item}).encode() + b"\n")
-            self.changed.notify_all()
+            self.changed[kind].notify_all()
 
     def refuse(self, *kinds: str) -> None:
-        with self.changed:
+        with self.objects_lock:
             self.refused = set(kinds)
-            self.changed.notify_all()
+            for kind in kinds:
+                self.changed[kind].notify_all()
 
     def answer(self, request: Request) -> Answer:
         kind = request.path.rsplit("/", 1)[1]
@@ -38,7 +41,7 @@ class KubeApi(Web):
             return Answer(503)
         if "watch" in request.query:
             return Answer(pieces=self.watch(kind, int(request.query["resourceVersion"])))
-        with self.changed:
+        with self.objects_lock:
             items, version = list(self.objects[kind].values()), len(self.events[kind])
         start = int(request.query.get("continue", 0))
         end = start + int(request.query["limit"])
@@ -47,8 +50,8 @@ class KubeApi(Web):
 
     def watch(self, kind: str, version: int) -> Iterator[bytes]:
         while True:
-            with self.changed:
-                self.changed.wait_for(lambda: kind in self.refused or version < len(self.events[kind]))
+            with self.objects_lock:
+                self.changed[kind].wait_for(lambda: kind in self.refused or version < len(self.events[kind]))
                 if kind in self.refused:
                     return
             yield self.events[kind][version]

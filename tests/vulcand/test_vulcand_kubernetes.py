@@ -47,7 +47,7 @@ class Cluster(KubeApi):
             return Answer(201)
         kind, name, _ = request.path.split("/")[-3:]
         patch = json.loads(request.body)
-        with self.changed:
+        with self.objects_lock:
             old = self.objects[kind]["default" if "/namespaces/" in request.path else None, name]
             if patch["metadata"]["resourceVersion"] != old["metadata"]["resourceVersion"]:
                 return Answer(409)
