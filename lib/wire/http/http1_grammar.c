@@ -28,6 +28,10 @@ static size_t span(struct slice s, int class)
 {
     size_t i = 0;
 
+    /* Four at a time need a quarter of the branches. */
+    while (i + 4 <= s.n && (classes[s.p[i]] & classes[s.p[i + 1]] & classes[s.p[i + 2]] &
+                            classes[s.p[i + 3]] & class))
+        i += 4;
     while (i < s.n && (classes[s.p[i]] & class))
         i++;
     return i;
