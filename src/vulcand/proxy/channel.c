@@ -13,9 +13,12 @@
 /* A peer that makes TLS send, as with key updates, and reads nothing is dropped at this much. */
 #define WIRE_BYTES_MAX ((size_t)8 << 20)
 #define RECORD_BYTES   ((size_t)16 << 10) /* the most that a TLS record holds */
+/* Up to this much is copied out of its window, which the next read then finds in the CPU's cache.
+ */
+#define SMALL_READ_BYTES ((size_t)4 << 10)
 
 /* Returns the number of bytes, 0 if there are none yet, or c->read_error. */
-static ssize_t receive(struct channel *c, void *p, size_t room)
+static ssize_t receive(struct channel *c, uint8_t *p, size_t room)
 {
     if (c->read_error || !(c->task.events & (EPOLLIN | HUNG_UP)))
         return c->read_error;
@@ -59,7 +62,7 @@ static int bio_read(BIO *bio, char *p, int room)
         buffer_drop(&c->early, (size_t)n);
         buffer_trim(&c->early);
     } else {
-        n = receive(c, p, (size_t)room);
+        n = receive(c, (uint8_t *)p, (size_t)room);
     }
     if (n > 0)
         return (int)n;
@@ -102,8 +105,9 @@ void channel_start_tls(struct channel *c, SSL *ssl)
     pthread_once(&once, make_method);
     tls_set_bio(ssl, method, c);
     c->ssl = ssl;
-    c->early = c->in;
-    c->in = (struct buffer){0};
+    c->task.prefetch = NULL;
+    buffer_move(&c->in, &c->early);
+    buffer_move(&c->early, &c->in);
 }
 
 /* Returns what an operation of TLS that yielded nothing means: 0 or c->read_error. */
@@ -169,23 +173,53 @@ static ssize_t decrypt(struct channel *c, uint8_t *p, size_t room)
     return total ? (ssize_t)total : r;
 }
 
+/* Appends what one call of source yields, and returns its result. */
+static inline ssize_t fill(struct channel *c, struct buffer *b,
+                           ssize_t (*source)(struct channel *c, uint8_t *p, size_t room))
+{
+    struct buffer window = {0};
+    const ssize_t n =
+        source(c, buffer_reserve(&window, CHANNEL_WINDOW_BYTES), CHANNEL_WINDOW_BYTES);
+
+    window.end = (size_t)MAX(n, (ssize_t)0);
+    if (window.end > SMALL_READ_BYTES)
+        buffer_move(b, &window);
+    else
+        buffer_append(b, buffer_slice(&window));
+    buffer_free(&window);
+    return n;
+}
+
+static void prefetch(struct task *task)
+{
+    struct channel *c = container_of(task, struct channel, task);
+
+    if (fill(c, &c->early, receive) != 0)
+        task->prefetch = NULL;
+}
+
 int channel_read(struct channel *c)
 {
     ssize_t n = c->read_error;
 
-    if (n == 0 && has_input(c)) {
-        uint8_t *p = buffer_reserve(&c->in, CHANNEL_WINDOW_BYTES);
-
-        n = c->ssl ? decrypt(c, p, CHANNEL_WINDOW_BYTES) : receive(c, p, CHANNEL_WINDOW_BYTES);
-    }
-    if (n > 0)
-        c->in.end += (size_t)n;
     buffer_trim(&c->in);
+    if (channel_is_starved(c))
+        return 0;
+    if (!c->ssl && buffer_len(&c->early)) {
+        buffer_move(&c->in, &c->early);
+        return 1;
+    }
+    if (n == 0 && has_input(c))
+        n = c->ssl ? fill(c, &c->in, decrypt) : fill(c, &c->in, receive);
+    if (n == 0)
+        c->task.prefetch = prefetch;
     return n > 0 ? 1 : (int)n;
 }
 
-static void encrypt_output(struct channel *c)
+void channel_encrypt(struct channel *c)
 {
+    if (!c->ssl || buffer_len(&c->wire) || buffer_len(&c->out) == 0)
+        return;
     if (SSL_write(c->ssl, c->out.p + c->out.start, (int)buffer_len(&c->out)) <= 0) {
         ERR_clear_error();
         c->write_error = -EPROTO;
@@ -198,8 +232,7 @@ bool channel_flush(struct channel *c)
     bool has_sent = transmit(c, &c->wire);
 
     if (buffer_len(&c->wire) == 0 && buffer_len(&c->out)) {
-        if (c->ssl)
-            encrypt_output(c);
+        channel_encrypt(c);
         has_sent |= transmit(c, c->ssl ? &c->wire : &c->out);
     }
     if (c->is_ending && c->ssl && channel_unsent(c) == 0 &&

@@ -3,6 +3,9 @@
  *
  * Its owner runs the channel's task, which the socket wakes. Nothing here blocks, and no system
  * call is made that the socket's events have not promised to be useful.
+ *
+ * Code runs slowly after a system call, which displaces it from the CPU's caches and predictors. So
+ * a turn first receives for all starved channels, then parses and encrypts, and then sends.
  */
 #ifndef VULCAND_PROXY_CHANNEL_H
 #define VULCAND_PROXY_CHANNEL_H
@@ -21,7 +24,7 @@ struct channel {
     SSL *ssl;                /* NULL without TLS */
     struct buffer in, out;   /* plain text */
     struct buffer wire;      /* what is ready for the socket and goes before out */
-    struct buffer early;     /* the first bytes of TLS, which were read before it was started */
+    struct buffer early;     /* what was received before channel_read or TLS asked for it */
     uint64_t sent_bytes;     /* that the socket has taken */
     int read_error;          /* -ESHUTDOWN after the peer's orderly end, or another negated errno */
     int write_error;         /* After it, output is discarded, but input can still be read. */
@@ -43,6 +46,13 @@ void channel_fail(struct channel *c, int error);
 
 /* Appends to c->in. Returns 1 if it did, 0 if nothing is there yet, or c->read_error. */
 int channel_read(struct channel *c);
+/* Returns whether the last channel_read has found nothing, and the next would too. */
+static inline bool channel_is_starved(const struct channel *c)
+{
+    return c->task.prefetch != NULL;
+}
+/* Encrypts c->out now if it can. Otherwise channel_flush does that. */
+void channel_encrypt(struct channel *c);
 /* Sends as much as the socket takes. Returns whether it took anything. */
 bool channel_flush(struct channel *c);
 /* Makes channel_flush end the sending side after what has been written. */

@@ -283,10 +283,9 @@ static enum client_state serve_h1(struct client *c)
         /* A client that was promised keep-alive may already be sending its next request. */
         if (c->peer.listener->grace_ns && h1->encoder.state == H1_HEAD)
             h1->encoder.keep_alive = false;
-        channel_flush(&c->channel);
+        h1_stream_run(h1);
         if (!h1->stream.error)
             h1->stream.error = c->channel.write_error;
-        task_wake(h1->stream.user);
         return c->state;
     }
     list_del(&c->in_idle);

@@ -83,6 +83,8 @@ static void write_part(struct stream *s, enum part_kind kind, const struct part 
     }
     if (kind == PART_HEAD && head->status == 101)
         h1_stream_upgrade(h);
+    if (kind == PART_END)
+        channel_encrypt(h->channel);
     if (kind == PART_END && h->is_upgraded)
         channel_end(h->channel);
     task_wake(&h->channel->task);
@@ -115,6 +117,17 @@ void h1_stream_begin(struct h1_stream *h, struct channel *channel, bool to_serve
         .encoder.keep_alive = true,
         .sent_before = channel->sent_bytes,
     };
+}
+
+void h1_stream_run(struct h1_stream *h)
+{
+    struct channel *c = h->channel;
+    const bool was_full = is_full(&h->stream);
+
+    channel_flush(c);
+    /* A tunnel also watches what the socket takes. */
+    if (was_full || !channel_is_starved(c) || c->write_error || h->is_upgraded)
+        task_wake(h->stream.user);
 }
 
 bool h1_stream_is_reusable(const struct h1_stream *h)

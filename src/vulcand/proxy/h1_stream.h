@@ -1,7 +1,7 @@
 /*
  * h1_stream: the stream of an HTTP/1 connection, which carries one exchange after another.
  *
- * The connection's owner flushes the channel and wakes stream.user. On release, stream.user becomes
+ * The connection's owner calls h1_stream_run while there is a user. On release, stream.user becomes
  * NULL and the channel's task is woken.
  */
 #ifndef VULCAND_PROXY_H1_STREAM_H
@@ -27,5 +27,7 @@ void h1_stream_begin(struct h1_stream *h, struct channel *channel, bool to_serve
 void h1_stream_upgrade(struct h1_stream *h);
 /* Returns whether both messages were complete and allow another exchange on the connection. */
 bool h1_stream_is_reusable(const struct h1_stream *h);
+/* Sends what has been written, and wakes the stream's user if it has anything new to act on. */
+void h1_stream_run(struct h1_stream *h);
 
 #endif

@@ -241,8 +241,7 @@ static void run_h1(struct server *s)
     int64_t idle_max = pool->upstream->backend->max_idle_conns_per_host;
 
     if (s->h1.stream.user) {
-        channel_flush(&s->channel);
-        task_wake(s->h1.stream.user);
+        h1_stream_run(&s->h1);
     } else if (s->state == SERVER_IDLE) {
         if (!may_stay(s) || !is_quiet(s) || task_is_overdue(&s->channel.task))
             server_free(s);

@@ -119,6 +119,8 @@ static void on_events(uv_poll_t *poll, int status, int unused)
         struct task *t = events[i].data.ptr;
 
         t->events |= events[i].events;
+        if (t->prefetch)
+            t->prefetch(t);
         task_wake(t);
     }
     run_turn(s);

@@ -18,6 +18,8 @@
 struct task {
     struct scheduler *scheduler;
     void (*run)(struct task *t);
+    /* Unless it is NULL, it is called on each event, before any task of that turn runs. */
+    void (*prefetch)(struct task *t);
     uint32_t events;      /* The EPOLL* bits that its descriptor has reported. It clears them. */
     uint64_t deadline_ns; /* or TASK_NEVER */
     struct list queued;

@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "vulcand/proxy/channel.h"
 #include "vulcand/proxy/offload.h"
 #include "vulcand/proxy/proxy_testing.h"
 
@@ -329,6 +330,30 @@ static void clients_take_turns_with_slow_work(void **state)
         offload_release(jobs[i]);
 }
 
+static void an_unfinished_head_holds_no_whole_window(void **state)
+{
+    SAY(rig.client, GET);
+    assert_in_range(buffer_total_bytes(), 1, CHANNEL_WINDOW_BYTES / 4);
+    SAY(rig.client, "\r\n");
+    HEAR(rig.servers[0], "GET / ");
+}
+
+static void a_body_waits_in_its_socket_until_the_server_reads(void **state)
+{
+    static const char piece[5000];
+    size_t sent = 0;
+
+    SAY(rig.client, GET "Content-Length: 100000000\r\n\r\n");
+    HEAR(rig.servers[0], "GET / ");
+    for (ssize_t n; (n = write(rig.client, piece, sizeof piece)) > 0; rig_pass(0)) {
+        sent += (size_t)n;
+        assert_in_range(buffer_total_bytes(), 1, 4 * CHANNEL_WINDOW_BYTES);
+    }
+    for (size_t n; (n = rig_receive(rig.servers[0]).n);)
+        sent -= n;
+    assert_int_equal(sent, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -349,6 +374,8 @@ int main(void)
         TEST(a_challenge_goes_before_routes_and_guards),
         TEST(the_check_of_certificates_reads_the_host_as_routes_do),
         TEST(clients_take_turns_with_slow_work),
+        TEST(an_unfinished_head_holds_no_whole_window),
+        TEST(a_body_waits_in_its_socket_until_the_server_reads),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

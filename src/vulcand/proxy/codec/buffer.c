@@ -32,6 +32,7 @@ static struct buffer allocate(size_t bytes)
     if (class < CLASSES && free_lists[class]) {
         b.p = (uint8_t *)free_lists[class];
         free_lists[class] = free_lists[class]->next;
+        __builtin_prefetch(free_lists[class]);
         kept_bytes -= b.cap;
     } else {
         b.p = xmalloc(b.cap);
@@ -73,6 +74,18 @@ void buffer_make_room(struct buffer *b, size_t n)
     }
     b->start = 0;
     b->end = len;
+}
+
+void buffer_move(struct buffer *b, struct buffer *from)
+{
+    if (buffer_len(b)) {
+        buffer_append(b, buffer_slice(from));
+        buffer_free(from);
+    } else {
+        buffer_free(b);
+        *b = *from;
+        *from = (struct buffer){0};
+    }
 }
 
 void buffer_release_cache(void)

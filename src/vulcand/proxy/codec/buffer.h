@@ -65,6 +65,9 @@ static inline void buffer_trim(struct buffer *b)
         buffer_free(b);
 }
 
+/* Appends the content of from, and frees from. Nothing is copied if b is empty. */
+void buffer_move(struct buffer *b, struct buffer *from);
+
 /* Empties the free lists of a thread that ends. */
 void buffer_release_cache(void);
 /* Returns the memory that this thread's buffers hold. */
