@@ -1,5 +1,5 @@
 lib_crypto_sources = files('aead.c', 'bind_now.c', 'der.c', 'digest.c', 'ecdsa.c', 'locked.c', 'pem.c', 'pkey.c',
-                           'pkey_der.c', 'shamir.c', 'signature.c', 'totp_code.c', 'totp_uri.c',
+                           'pkey_der.c', 'rsa.c', 'shamir.c', 'signature.c', 'totp_code.c', 'totp_uri.c',
                            'x509/cert.c', 'x509/constraints.c', 'x509/csr.c', 'x509/issue.c', 'x509/name.c',
                            'x509/read.c', 'x509/signer.c')
 lib_crypto = static_library('crypto', lib_crypto_sources, include_directories: inc,

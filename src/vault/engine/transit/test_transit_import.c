@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "crypto/rsa.h"
 #include "vault/engine/engine_testing.h"
 #include "vault/engine/transit/transit.h"
 #include "vault/engine/transit/transit_kwp.h"
@@ -80,8 +81,8 @@ static char *wrap(struct fixture *f, const EVP_MD *md, struct slice key)
     uint8_t aes[TRANSIT_KWP_KEY] = {7}, both[512 + 8192];
     struct slice sealed, wrapped;
 
-    assert_int_equal(
-        transit_oaep_seal(f->wrapping, md, &f->arena, slice_of(aes, sizeof(aes)), &sealed), 0);
+    assert_int_equal(rsa_oaep_seal(f->wrapping, md, &f->arena, slice_of(aes, sizeof(aes)), &sealed),
+                     0);
     assert_int_equal(sealed.n, 512);
     assert_int_equal(transit_kwp_seal(aes, &f->arena, key, &wrapped), 0);
     memcpy(both, sealed.p, 512);

@@ -1,3 +1,4 @@
+#include "crypto/rsa.h"
 #include "vault/engine/transit/transit_crypto.h"
 
 #include <openssl/crypto.h>
@@ -128,8 +129,8 @@ static int check_padding(const struct transit_key *k, const struct transit_args 
 static int seal_rsa(const struct transit_version *v, struct arena *a, const struct transit_args *in,
                     struct slice plain, struct slice *ret, struct err *e)
 {
-    int r = wants_pkcs1(in) ? transit_pkcs1_seal(v->pkey, a, plain, ret)
-                            : transit_oaep_seal(v->pkey, EVP_sha256(), a, plain, ret);
+    int r = wants_pkcs1(in) ? rsa_pkcs1_seal(v->pkey, a, plain, ret)
+                            : rsa_oaep_seal(v->pkey, EVP_sha256(), a, plain, ret);
 
     if (r == -EINVAL)
         return err_set(e, ERR_USAGE,
@@ -213,8 +214,8 @@ static int open_rsa(const struct transit_version *v, struct arena *a, const stru
         return err_set(
             e, ERR_USAGE,
             "cannot decrypt ciphertext, key version does not have a private counterpart");
-    r = wants_pkcs1(in) ? transit_pkcs1_open(v->pkey, a, sealed, ret)
-                        : transit_oaep_open(v->pkey, EVP_sha256(), a, sealed, ret);
+    r = wants_pkcs1(in) ? rsa_pkcs1_open(v->pkey, a, sealed, ret)
+                        : rsa_oaep_open(v->pkey, EVP_sha256(), a, sealed, ret);
     if (r == -EINVAL)
         return err_set(e, ERR_USAGE,
                        "failed to RSA decrypt the ciphertext: crypto/rsa: decryption error");

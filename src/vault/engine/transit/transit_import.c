@@ -5,6 +5,7 @@
 #include <openssl/crypto.h>
 
 #include "crypto/digest.h"
+#include "crypto/rsa.h"
 #include "vault/core/place.h"
 #include "vault/engine/transit/transit_export.h"
 #include "vault/engine/transit/transit_handlers.h"
@@ -103,7 +104,7 @@ static int unwrap(struct request *rq, struct slice blob, const EVP_MD *md, struc
         r = place_long(rq);
     if (r < 0)
         return r;
-    r = transit_oaep_open(pkey, md, rq->arena, slice_of(blob.p, WRAPPED_AES), &aes);
+    r = rsa_oaep_open(pkey, md, rq->arena, slice_of(blob.p, WRAPPED_AES), &aes);
     if (r == -EINVAL)
         return req_fail(rq, 400, "crypto/rsa: decryption error");
     if (r < 0)
@@ -317,7 +318,7 @@ static int wrap_version(struct request *rq, const struct transit_version *dst,
     if (v->public_only || !plain.n)
         return req_fail(rq, 400, "key version does not have a private counterpart");
     crypto_random(aes, sizeof(aes));
-    r = transit_oaep_seal(dst->pkey, md, rq->arena, slice_of(aes, sizeof(aes)), &sealed);
+    r = rsa_oaep_seal(dst->pkey, md, rq->arena, slice_of(aes, sizeof(aes)), &sealed);
     if (r == 0)
         r = transit_kwp_seal(aes, rq->arena, plain, &wrapped);
     OPENSSL_cleanse(aes, sizeof(aes));

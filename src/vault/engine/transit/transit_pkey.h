@@ -30,14 +30,4 @@ bool transit_pkey_whole(EVP_PKEY *pkey);
 int transit_pkey_ed25519_public(const EVP_PKEY *pkey, uint8_t ret[ED25519_BYTES]);
 int transit_pkey_ed25519_private(const EVP_PKEY *pkey, uint8_t ret[ED25519_PRIVATE_BYTES]);
 
-/* RSA-OAEP, one hash for both uses as Go has it. In the arena. 0, -EINVAL (too long; does not
- * open), -ENOMEM. */
-int transit_oaep_seal(EVP_PKEY *pkey, const EVP_MD *md, struct arena *a, struct slice plain,
-                      struct slice *ret);
-int transit_oaep_open(EVP_PKEY *pkey, const EVP_MD *md, struct arena *a, struct slice sealed,
-                      struct slice *ret);
-/* The same with the padding of PKCS #1 v1.5 (RFC 8017 7.2), for old counterparts. */
-int transit_pkcs1_seal(EVP_PKEY *pkey, struct arena *a, struct slice plain, struct slice *ret);
-int transit_pkcs1_open(EVP_PKEY *pkey, struct arena *a, struct slice sealed, struct slice *ret);
-
 #endif
