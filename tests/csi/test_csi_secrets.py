@@ -26,7 +26,8 @@ FAILING = 'failing{kind="secrets"}'
 
 
 def jwt(serial: str) -> str:
-    claims = {"aud": ["vault"], "jti": serial, "kubernetes.io": {"namespace": "shop", "serviceaccount": {"name": "web", "uid": "u1"}}}
+    claims = {"aud": ["vault"], "jti": serial, "kubernetes.io": {"namespace": "shop", "serviceaccount": {"name": "web", "uid": "u1"},
+                                                                 "node": {"name": f"node{serial}"}}}
     return ".".join(b64url(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims, "signature"))
 
 
@@ -220,3 +221,20 @@ def test_a_wrong_start_leaves_the_running_driver_alone(driver: Driver, flag: str
     done = subprocess.run([*driver.argv, flag], capture_output=True, text=True, timeout=PATIENCE_S)
     assert done.returncode == status and cause in done.stderr
     assert files(publish(driver))
+
+
+def test_the_tokens_of_one_node_can_be_revoked_by_prefix(driver: Driver, vault: VaultServer) -> None:
+    def paths() -> list[str]:
+        return sorted(root.write("auth/token/lookup-accessor", accessor=token).data["path"].removeprefix("auth/kubernetes/") for token in tokens(vault))
+
+    root = vault.client
+    publish(driver)
+    config = root.read("auth/kubernetes/config").data
+    assert "leases_by_node" not in config
+    root.must(root.write("auth/kubernetes/config", config, token_reviewer_jwt="reviewer", leases_by_node=True))
+    for serial in "1", "12", "/../1":
+        token = root.must(root.write("auth/kubernetes/login", role="pods", jwt=jwt(serial))).json["auth"]["client_token"]
+        root.must(root.write("auth/token/renew", token=token))
+    assert paths() == ["login", "login", "login/node1", "login/node12"]
+    root.must(root.write("sys/leases/revoke-prefix/auth/kubernetes/login/node1"))
+    assert paths() == ["login", "login", "login/node12"]

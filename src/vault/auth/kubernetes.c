@@ -240,6 +240,8 @@ static int fill_auth(const struct login *l, struct auth *auth)
                       : 0;
     json_set_cstr(metadata, "role", json_str(a, role));
     json_set_cstr(auth->internal, "role", json_str(a, role));
+    if (json_get_bool(l->config, "leases_by_node", false))
+        json_set_cstr(auth->internal, "path_suffix", json_str(a, account->node));
     return r;
 }
 

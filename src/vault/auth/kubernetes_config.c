@@ -7,7 +7,7 @@
 
 #define SELECTOR "bound_service_account_namespace_selector"
 
-/* The secret comes last, and is never shown. */
+/* The secret comes last, and is never shown. Vault lacks the field before it. */
 static const struct field config_fields[] = {
     {"kubernetes_host", F_STR, NULL, "The URL of the API server"},
     {"kubernetes_ca_cert", F_STR, NULL, "Its CAs in PEM; by default the pod's, or the system's"},
@@ -17,6 +17,8 @@ static const struct field config_fields[] = {
     {"disable_local_ca_jwt", F_BOOL, NULL, "Never uses the CA and token of vault's own pod"},
     {"use_annotations_as_alias_metadata", F_BOOL, NULL,
      "Gives the alias the account's annotations vault.hashicorp.com/alias-metadata-KEY"},
+    {"leases_by_node", F_BOOL, NULL,
+     "Puts the lease of a pod's token below login/NODE, for revocation by prefix"},
     {"token_reviewer_jwt", F_STR, NULL,
      "The token with which others are reviewed; by default the pod's, or the client's"},
     {NULL}};
@@ -59,7 +61,9 @@ static int read_config(struct request *rq)
 
     if (r < 0)
         return r == -ENOENT ? REQ_NOTHING : r;
-    fields_show(rq, config_fields, CONFIG_FIELDS - 1, config);
+    fields_show(rq, config_fields, CONFIG_FIELDS - 2, config);
+    if (json_get_bool(config, "leases_by_node", false))
+        out_bool(rq, "leases_by_node", true);
     out_bool(rq, "token_reviewer_jwt_set", json_get_str(config, "token_reviewer_jwt").n > 0);
     return 0;
 }

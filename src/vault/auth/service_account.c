@@ -29,6 +29,8 @@ int service_account_from_claims(const struct json *claims, struct service_accoun
                                         json_get_str(claims, LEGACY "service-account.name"),
                                         json_get_str(claims, LEGACY "service-account.uid"),
                                         json_get_str(claims, LEGACY "secret.name")};
+    const struct slice node = json_get_str(json_get(bound, "node"), "name");
+    ret->node = is_name(node) ? node : SLICE_EMPTY;
     return is_name(ret->namespace) && is_name(ret->name) && ret->uid.n ? 0 : ERR_MALFORMED;
 }
 

@@ -12,6 +12,7 @@
 struct service_account {
     struct slice namespace, name, uid;
     struct slice secret_name; /* Only a token from a Secret has one. */
+    struct slice node;        /* Only a pod's token names one, from Kubernetes 1.30 on. */
 };
 
 /* Reads the claims of a token from the TokenRequest API or from a Secret. Returns 0, or

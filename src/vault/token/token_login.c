@@ -163,6 +163,11 @@ int token_create(struct request *rq, struct auth *auth, const struct token *pare
         r = find_identity(rq, auth, mount);
     if (r < 0)
         return r;
+    /* A method can group its tokens for revocation by prefix, as a token role can. */
+    const struct slice suffix = json_get_str(auth->internal, "path_suffix");
+    if (suffix.n)
+        path =
+            arena_fmt(rq->arena, "%.*s/%.*s", SLICE_ARG(slice_trim(path, "/")), SLICE_ARG(suffix));
     struct token t = as_token(auth, parent, mount, path);
     r = token_mint(rq, &t, SLICE_EMPTY, &auth->client_token);
     if (r < 0)
