@@ -10,7 +10,7 @@
 #include "io/daemon.h"
 
 struct csi_conf {
-    char *node, *kubelet_dir, *state_dir, *data_dir;
+    char *node, *kubelet_dir, *state_dir, *data_dir, *protect;
     char *vault, *vault_ca;
     char *api, *api_ca, *api_cert, *provisioner_cert;
     uint64_t refresh_ns;
@@ -21,7 +21,7 @@ struct csi {
     struct csi_conf conf;
     atomic_bool stopping;
     struct io_daemon daemon;
-    struct queue secrets, volumes, claims;
+    struct queue secrets, volumes, claims, disk;
     struct kube_reflector *volume_watch, *claim_watch;
     char *volumes_path, *servers[2]; /* The watches borrow these. */
     uv_timer_t registration;

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/notify.h"
+#include "csi/disk.h"
 #include "csi/local.h"
 #include "csi/plugin.h"
 #include "csi/secret.h"
@@ -25,7 +26,7 @@ static void serve_metrics(void *ctx, struct http_exchange *x)
         {"stead_csi_build_info", "The release of the driver.", METRIC_GAUGE, METRIC_ONE, {{"version", STEAD_VERSION}}},
         {"stead_csi_registered", "Whether kubelet has accepted the driver.", METRIC_GAUGE, METRIC_BOOL(&csi->secrets.connected)},
         {"stead_csi_secrets", "Volumes of vault that are mounted or not yet revoked.", METRIC_GAUGE, METRIC_U64(&csi->secrets.length)},
-        FAILING(secrets), FAILING(volumes), FAILING(claims),
+        FAILING(secrets), FAILING(volumes), FAILING(claims), FAILING(disk),
         WATCHING(volumes), WATCHING(claims), /* Only a provisioner has the last row. */
     };
     /* clang-format on */
@@ -54,6 +55,8 @@ static int start(struct csi *csi, struct grpc_methods *methods, struct err *e)
     r = r ?: io_server_listen_at(csi->daemon.server, &(struct io_listen){metrics}, NULL, e);
     if (r < 0)
         return r;
+    if (csi->conf.protect && *csi->conf.protect)
+        queue_add(&csi->disk, csi->conf.protect, 0);
     io_daemon_catch_stop(&csi->daemon);
     log_info("csi", "serving", LOG_STR("node", csi->conf.node));
     notify_tell(NOTIFY_READY);
@@ -69,6 +72,7 @@ static void stop(void *ctx)
     queue_close(&csi->secrets);
     queue_close(&csi->volumes);
     queue_close(&csi->claims);
+    queue_close(&csi->disk);
     uv_close((uv_handle_t *)&csi->registration, NULL);
 }
 
@@ -80,6 +84,7 @@ int csi_serve(const struct csi_conf *conf, struct err *e)
                     LIST_INIT(csi.secrets.tasks)},
         .volumes = {&csi, "volumes", local_reconcile_volume, NULL, LIST_INIT(csi.volumes.tasks)},
         .claims = {&csi, "claims", local_reconcile_claim, NULL, LIST_INIT(csi.claims.tasks)},
+        .disk = {&csi, "disk", disk_protect, NULL, LIST_INIT(csi.disk.tasks)},
     };
     int r = io_daemon_init(&csi.daemon, &csi, e);
 

@@ -1,3 +1,4 @@
+#include "csi/disk.h"
 #include "csi/local_rules.h"
 #include "csi/secret_rules.h"
 
@@ -113,6 +114,29 @@ static void claim_is_refused_with_its_cause(void **state)
     }
 }
 
+static void reserve_yields_to_etcd_and_grows_back(void **state)
+{
+    /* Available, only for root, and reserved, in MiB; then the plan. */
+    static const struct {
+        struct disk_facts facts;
+        struct disk_plan plan;
+    } cases[] = {
+        {{50000, 0, 0}, {false, 512, 2000}},     {{50000, 1000, 512}, {false, 1512, 2000}},
+        {{50000, 9000, 0}, {false, 4096, 2000}}, {{1112, 0, 0}, {false, 88, 300}},
+        {{512, 0, 100}, {false, 100, 100}},      {{511, 0, 512}, {true, 512, 100}},
+        {{200, 0, 512}, {true, 456, 100}},       {{0, 0, 100}, {true, 0, 100}},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct disk_facts *f = &cases[i].facts;
+        const struct disk_plan plan = disk_decide(
+            &(struct disk_facts){f->available << 20, f->root_only << 20, f->reserve << 20});
+        assert_int_equal(plan.kill_pods, cases[i].plan.kill_pods);
+        assert_int_equal(plan.reserve, cases[i].plan.reserve << 20);
+        assert_int_equal(plan.pause_ms, cases[i].plan.pause_ms);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -121,6 +145,7 @@ int main(void)
         cmocka_unit_test(keys_must_be_file_names),
         cmocka_unit_test(node_deletes_only_its_own_released_volume),
         cmocka_unit_test(claim_is_refused_with_its_cause),
+        cmocka_unit_test(reserve_yields_to_etcd_and_grows_back),
     };
 
     arena_init(&arena, 1 << 20);
