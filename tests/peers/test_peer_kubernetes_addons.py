@@ -10,6 +10,7 @@ import pytest
 
 from harness.fleet import Fleet, refusal
 from harness.kube_machines import booted, install
+from harness.kube_objects import create, deployment, thing, wait_for_pods, web_pod
 from harness.kubelet import beside, container, pod
 from originals import original
 
@@ -17,7 +18,6 @@ pytestmark = pytest.mark.slow
 OLD, NEW = "v1.33.4", "v1.34.3"
 SOURCE = "http://127.0.0.1:8099/"
 INIT = f"--kubernetes={OLD} --kubernetes-source {SOURCE} --kubernetes-disable metrics-server --pod-network 10.8.0.0/16,fd01::/48"
-SERVES = "echo hello >/www/index.html; exec busybox httpd -f -h /www"
 GET = "stead kubectl exec {} -- busybox timeout 5 busybox wget -qO- http://{}/"
 
 
@@ -57,28 +57,6 @@ def test_a_bad_download_changes_nothing(site):
         assert message in refusal(site.a, f"stead init {INIT} {options}")
     checksum.write_text(f"{good.upper()}  kube-apiserver\r\n")
     assert site.a.sh("find /var/lib/stead-kubernetes -type f; test ! -e /etc/stead/pki") == ""
-
-
-def create(machine, *objects, options="", **kw):
-    return machine.run("bash", "-c", f"stead kubectl create {options} -f -", stdin="\n".join(map(json.dumps, objects)), **kw)
-
-
-def thing(version, kind, name, **spec):
-    return dict(apiVersion=version, kind=kind, metadata=dict(name=name), spec=spec)
-
-
-def web_pod(name, main=None, **spec):
-    made = pod(name, container(SERVES, image="example.com/web:1.0", **main or {}), restartPolicy="Always", terminationGracePeriodSeconds=1, **spec)
-    return made | dict(metadata=dict(name=name, labels=dict(app=name)))
-
-
-def deployment(template):
-    meta = template["metadata"]
-    return thing("apps/v1", "Deployment", meta["name"], selector=dict(matchLabels=meta["labels"]), template=dict(metadata=meta, spec=template["spec"]))
-
-
-def wait_for_pods(machine, *names):
-    machine.sh(f"stead kubectl wait --timeout=200s --for=condition=Ready pod {' '.join(names)} || ! stead kubectl get events")
 
 
 @pytest.fixture(scope="module")
@@ -192,16 +170,13 @@ def test_a_pod_mounts_a_claim_and_the_secrets_of_its_namespace(cluster):
     cluster.w.until("! find /var/lib/stead-csi -name copy | grep .")
 
 
-def test_secrets_are_encrypted_and_need_vault_only_when_the_api_server_starts(cluster):
+def test_secrets_are_encrypted_and_a_running_api_server_needs_no_vault(cluster):
     a, read = cluster.a, "stead kubectl --request-timeout=10s get secret word -o jsonpath={.data.is} | base64 -d | grep -x bacon"
     cluster.fleet.vault(a, "operator seal")
     a.sh(f"systemctl restart stead-fleet; stead kubectl create secret generic word --from-literal=is=bacon; {read}")
     stored = a.sh("stead etcdctl get /stead/kubernetes/secrets/default/word | grep -ao -e bacon -e k8s:enc:kms:v2")
     assert stored == "k8s:enc:kms:v2"
-    a.sh("systemctl restart stead-kube-apiserver")
-    a.until("stead kubectl get secret word 2>&1 | grep 'nil transformer'")
     cluster.fleet.unseal(a)
-    a.until(read)
     a.sh("stead ready --wait 4m")
 
 

@@ -1,26 +1,27 @@
 /*
  * The KMS plugin (version 2) of this server's kube-apiserver. The API server encrypts Secrets under
- * a seed that it keeps in memory, and vault encrypts only that seed. So a sealed vault holds up an
- * API server that starts, but none that runs.
+ * a seed that it keeps in memory, and vault encrypts only that seed. An API server that starts
+ * makes a new seed, and Kubernetes' controllers wait until that has been encrypted. While vault is
+ * sealed, the plugin therefore uses a copy of the public key, and only older Secrets have to wait.
  */
 #include "fleet/agent/agent_internal.h"
 
 #include <grp.h>
 
+#include "crypto/rsa.h"
 #include "fleet/kms.pb-c.h"
 #include "fleet/kubernetes/secrets.h"
 #include "fleet/trust/prover.h"
 #include "wire/pb/pb.h"
 
-#define KEY_ID_FILE RUN_DIR "/kms-key"
-#define REFRESH_MS  60000 /* A rotation of the key is noticed this soon. */
-#define THREADS     2
+#define REFRESH_MS 60000 /* A rotation of the key is noticed this soon. */
+#define THREADS    2
 
 struct kms {
     uv_loop_t *loop;
     struct io_server *server;
     struct pool *queue;
-    char key_id[32]; /* Such as "vault:v1", or "" if vault has not responded since the boot. */
+    char key_id[32]; /* Such as "vault:v1", or "" if vault has never responded. */
     uint64_t refresh_ms;
 };
 
@@ -36,6 +37,37 @@ struct job {
     int result;
 };
 
+/* Returns NULL if there is no copy. */
+static struct json *read_key(struct fleet *f)
+{
+    struct json *key = NULL;
+    const char *text;
+    const int r = fleet_read_file(f, KMS_KEY_FILE, &text, NULL)
+                      ?: json_parse_object(&f->a, slice_str(text), &key, NULL);
+
+    return r < 0 ? NULL : key;
+}
+
+/* It gives what secrets_transit would. */
+static int encrypt_with_copy(struct fleet *f, const struct json *request, struct json **ret)
+{
+    struct json *key = json_get(request, "plaintext") ? read_key(f) : NULL;
+    cleanup_pkey EVP_PKEY *public = NULL;
+    struct slice sealed = SLICE_EMPTY;
+    int r = key ? pkey_read_public_pem(json_get_str(key, "public_key"), &public) : ERR_NOT_FOUND;
+
+    r = r
+            ?: rsa_oaep_seal(public, EVP_sha256(), &f->a,
+                             text_member_base64(&f->a, request, "plaintext"), &sealed);
+    if (r < 0)
+        return r;
+    const char *text =
+        text_fmt(&f->a, "%s:%s", text_member(&f->a, key, "id"), text_base64(&f->a, sealed));
+    *ret = text_object(&f->a, "ciphertext", text, NULL);
+    json_set_cstr(*ret, "key", key);
+    return 0;
+}
+
 static enum pool_next run(struct pool_job *work)
 {
     struct job *job = container_of(work, struct job, work);
@@ -43,16 +75,18 @@ static enum pool_next run(struct pool_job *work)
     int r =
         fleet_load(f, &job->error) ?: secrets_transit(f, job->request, &job->response, &job->error);
 
-    if (fleet_is_transient(r) &&
-        prover_call_servers(f, TRANSIT_ROUTE, job->request, &job->response, &(struct err){0}) == 0)
+    if (fleet_is_transient(r) && (prover_call_servers(f, TRANSIT_ROUTE, job->request,
+                                                      &job->response, &(struct err){0}) == 0 ||
+                                  encrypt_with_copy(f, job->request, &job->response) == 0))
         r = 0;
-    const char *text = text_member(&f->a, job->response, "ciphertext"), *colon = strrchr(text, ':');
+    const struct json *key = json_get(job->response, "key");
     job->result = r;
-    if (r == 0 && colon) {
-        job->ciphertext = slice_str(text);
-        job->key_id = slice_of(text, (size_t)(colon - text));
-        /* Without the file, only a restart of the agent beside a sealed vault is affected. */
-        (void)fleet_write_file(f, KEY_ID_FILE, text_copy(&f->a, job->key_id), 0600, NULL, NULL);
+    if (r == 0 && key) {
+        job->ciphertext = json_get_str(job->response, "ciphertext");
+        job->key_id = json_get_str(key, "id");
+        /* Without the file, only a start beside a sealed vault is affected. */
+        (void)fleet_write_file(f, KMS_KEY_FILE, text_copy(&f->a, json_text(&f->a, key)), 0600, NULL,
+                               NULL);
     }
     return POOL_DONE;
 }
@@ -163,13 +197,12 @@ int agent_start_kms(struct agent *agent, struct err *e)
                                         .endpoint = "kms",
                                         .wipe = true};
     const struct group *group = getgrnam(KUBE_USER);
-    const char *key_id;
+    const char *key_id = text_member(&agent->view.a, read_key(&agent->view), "id");
 
     if (!group)
         return err_say(e, ERR_CONFIG, "this machine has no group " KUBE_USER);
     kms.loop = &agent->loop;
-    if (fleet_read_file(&agent->view, KEY_ID_FILE, &key_id, e) == 0)
-        (void)snprintf(kms.key_id, sizeof kms.key_id, "%s", key_id);
+    (void)snprintf(kms.key_id, sizeof kms.key_id, "%s", key_id);
     grpc_methods_add(conf.methods, methods);
     int r = pool_start(kms.loop, THREADS, &kms.queue, e) ?: io_server_new(&conf, &kms.server, e);
     r = r ?: io_server_listen_at(kms.server, &(struct io_listen){KMS_SOCKET}, NULL, e);

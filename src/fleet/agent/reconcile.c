@@ -13,6 +13,7 @@
 #include "fleet/core/round.h"
 #include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/guard.h"
 #include "fleet/machine/vulcand.h"
 #include "fleet/network/move.h"
@@ -260,6 +261,11 @@ static int uncordon(struct round *round, struct err *e)
     return drain_end_if_due(round->f, e);
 }
 
+static int revoke_pod_logins(struct round *round, struct err *e)
+{
+    return secrets_revoke_removed_nodes(round->f, e);
+}
+
 static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_UNSEAL] = unseal,
     [STEP_FOLLOW_CAS] = follow_cas,
@@ -281,6 +287,7 @@ static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_FOLLOW_BALANCERS] = follow_balancers,
     [STEP_PUBLISH_DNS] = publish_dns,
     [STEP_UNCORDON] = uncordon,
+    [STEP_REVOKE_POD_LOGINS] = revoke_pod_logins,
 };
 
 static unsigned conditions_of(const struct round *round)

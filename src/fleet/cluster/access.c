@@ -21,6 +21,9 @@ static const char server_policy[] =
     "\"delete\"] }\n"
     "path \"" VAULT_TRANSIT "/encrypt/" TRANSIT_KEY "\" { capabilities = [\"update\"] }\n"
     "path \"" VAULT_TRANSIT "/decrypt/" TRANSIT_KEY "\" { capabilities = [\"update\"] }\n"
+    "path \"" VAULT_TRANSIT "/keys/" TRANSIT_KEY "\" { capabilities = [\"read\"] }\n"
+    "path \"sys/leases/lookup/" POD_LOGINS "\" { capabilities = [\"list\", \"sudo\"] }\n"
+    "path \"sys/leases/revoke-prefix/" POD_LOGINS "*\" { capabilities = [\"update\", \"sudo\"] }\n"
     "path \"auth/kubernetes/config\" { capabilities = [\"create\", \"update\"] }\n"
     "path \"sys/step-down\" { capabilities = [\"update\", \"sudo\"] }\n"
     "path \"sys/storage/raft/*\" { capabilities = [\"read\", \"update\", \"sudo\"] }\n";

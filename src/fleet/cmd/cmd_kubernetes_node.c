@@ -130,7 +130,7 @@ static int enable_node(struct fleet *f, const struct task *t, struct err *e)
 
     /* A Node that was deleted needs its status back first. A kubelet that starts before would find
      * no room on it, and fail its running pods. */
-    if (kubernetes_node_has_addons(f) && kubernetes_get_own_node(f, &node, e) == 0) {
+    if (kubernetes_node_has_addons(f) && kubernetes_get_node(f, f->self.name, &node, e) == 0) {
         const int ready = kubernetes_await_node(f, NULL, e);
         if (json_get(json_get(node, "spec"), "podCIDR"))
             return ready;

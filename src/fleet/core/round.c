@@ -27,6 +27,7 @@ const struct rule round_rules[] = {
     {STEP_FOLLOW_BALANCERS, IF_MEMBER},
     {STEP_PUBLISH_DNS, SERVING | IF_MEMBER | IF_ADDONS},
     {STEP_UNCORDON, IF_MEMBER | IF_ADDONS},
+    {STEP_REVOKE_POD_LOGINS, SERVING | IF_MEMBER | IF_UNSEALED | IF_ADDONS},
     {STEP_END},
 };
 /* clang-format on */

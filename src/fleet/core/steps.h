@@ -75,6 +75,7 @@ enum step {
     STEP_FOLLOW_BALANCERS,
     STEP_PUBLISH_DNS,
     STEP_UNCORDON,
+    STEP_REVOKE_POD_LOGINS,
     /* A server admits and removes another machine with these (cluster.h). */
     STEP_ADD_RECORD,
     STEP_GRANT_ETCD,

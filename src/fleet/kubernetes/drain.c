@@ -120,7 +120,7 @@ static int evict_all(struct drain *d, struct err *e)
 
     fleet_init(&f);
     f.self = d->fleet->self;
-    int r = kubernetes_get_own_node(&f, &node, e);
+    int r = kubernetes_get_node(&f, f.self.name, &node, e);
     if (r == ERR_NOT_FOUND)
         return 0;
     if (r == 0 && !json_get_bool(json_get(node, "spec"), "unschedulable", false))

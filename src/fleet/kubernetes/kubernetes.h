@@ -68,14 +68,16 @@ int kubernetes_check_api(struct fleet *f, const struct machine *server, struct e
 int kubernetes_check_health(struct fleet *f, struct err *e);
 /* Gives the PodList of this machine's Node. It fails as kubernetes_add_node does. */
 int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e);
+/* The same on a server, for as many pods without a Node as a report shows. Jobs are left out. */
+int kubernetes_list_unscheduled_pods(struct fleet *f, struct json **ret, struct err *e);
 
 /* Only servers make Nodes, so a machine that was removed cannot come back with a certificate that
  * has not ended yet. Both may be repeated, and do nothing in a fleet without Kubernetes. They
  * return 0, ERR_UNAVAILABLE, ERR_CONFIG or a failure of https_send. */
 int kubernetes_add_node(struct fleet *f, const struct machine *m, struct err *e);
 int kubernetes_remove_node(struct fleet *f, const struct machine *m, struct err *e);
-/* Gives this machine's Node, or returns ERR_NOT_FOUND. */
-int kubernetes_get_own_node(struct fleet *f, struct json **ret, struct err *e);
+/* Gives a Node, or returns ERR_NOT_FOUND. A worker may ask only for its own. */
+int kubernetes_get_node(struct fleet *f, const char *name, struct json **ret, struct err *e);
 int kubernetes_patch_own_node(struct fleet *f, struct json *spec, struct err *e);
 /* Lists the roster's machines as the endpoints of the service kube-dns, if they have changed. */
 int kubernetes_publish_dns(struct fleet *f, struct err *e);

@@ -11,6 +11,7 @@
 #include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/service.h"
+#include "fleet/machine/standalone.h"
 #include "fleet/pki/cert.h"
 #include "fleet/trust/prover.h"
 
@@ -125,6 +126,15 @@ static const char *by_default(const char *original, const char *line)
                : line;
 }
 
+/* A first server keeps the directory of etcd's own settings. */
+static const char *etcd_dir(struct fleet *f)
+{
+    const char *dir = f->etcd_dir;
+
+    return *dir || standalone_etcd_dir(f, &dir, &(struct err){0}) == 0 ? dir
+                                                                       : "/var/lib/stead-etcd";
+}
+
 /* clang-format off */
 /* Both programs serve metrics with the API server's certificate, which their user can read anyway. */
 #define SERVING_FLAGS(port, name) \
@@ -145,9 +155,9 @@ static const char *server_flags(struct fleet *f)
         "KUBE_CONTROLLER_MANAGER_FLAGS=\"" SERVING_FLAGS(10257, "kube-controller-manager") " --root-ca-file=" ALL_CAS_FILE
         " --cluster-signing-cert-file=" SIGNER_FILE " --cluster-signing-key-file=" SIGNER_FILE "\"\n"
         "KUBE_SCHEDULER_FLAGS=\"" SERVING_FLAGS(10259, "kube-scheduler") "\"\n"
-        "CSI_FLAGS=--provisioner-cert=" PEM("kube-provisioner") "\n",
+        "CSI_FLAGS=\"--provisioner-cert=" PEM("kube-provisioner") " '--protect=%s'\"\n",
         kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION) ? " --encryption-provider-config=" ENCRYPTION_FILE : "",
-        f->self.address, f->self.address);
+        f->self.address, f->self.address, etcd_dir(f));
 }
 
 /* A Node's podCIDR cannot change, so its subnet is kept until the machine is removed. */
@@ -307,8 +317,9 @@ int kubernetes_write_files(struct fleet *f, struct err *e)
 int kubernetes_remove_files(struct fleet *f, struct err *e)
 {
     char target[sizeof ADMIN_KUBECONFIG + 1] = "";
-    static const char *const files[] = {ACCOUNT_KEY_FILE, SIGNER_FILE, ALL_CAS_FILE,
-                                        ENCRYPTION_FILE, UPGRADE_FILE};
+    static const char *const files[] = {ACCOUNT_KEY_FILE,      SIGNER_FILE,  ALL_CAS_FILE,
+                                        ENCRYPTION_FILE,       UPGRADE_FILE, KMS_KEY_FILE,
+                                        VOLUMES_DIR "/reserve"};
     int r = drain_forget(e);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)

@@ -62,17 +62,17 @@ int kubernetes_remove_old_nodes(struct fleet *f, const void *ctx, struct err *e)
     return r;
 }
 
-int kubernetes_get_own_node(struct fleet *f, struct json **ret, struct err *e)
+int kubernetes_get_node(struct fleet *f, const char *name, struct json **ret, struct err *e)
 {
-    const int r = kubernetes_request(f, "GET", path_of(f, &f->self), NULL, 404, ret, e);
+    const int r =
+        kubernetes_request(f, "GET", text_fmt(&f->a, NODES "/%s", name), NULL, 404, ret, e);
 
     if (r < 0 || slice_eq_str(json_get_str(*ret, "kind"), "Node"))
         return r;
     /* An API server that is starting gives a 404 without these details. */
-    const bool confirmed =
-        slice_eq_str(json_get_str(json_get(*ret, "details"), "name"), f->self.name);
+    const bool confirmed = slice_eq_str(json_get_str(json_get(*ret, "details"), "name"), name);
     return err_say(e, confirmed ? ERR_NOT_FOUND : ERR_UNAVAILABLE, "Kubernetes has no Node %s",
-                   f->self.name);
+                   name);
 }
 
 int kubernetes_patch_own_node(struct fleet *f, struct json *spec, struct err *e)
@@ -129,7 +129,7 @@ static int check_ready(struct fleet *f, void *ctx, struct err *e)
 {
     const char *why = "kubelet has not reported";
     struct json *node = NULL;
-    int r = kubernetes_get_own_node(f, &node, e);
+    int r = kubernetes_get_node(f, f->self.name, &node, e);
 
     if (r == 0 && f->roster.settings.kubernetes.addons)
         r = publish_subnets(f, node, e);

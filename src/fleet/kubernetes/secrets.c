@@ -1,5 +1,6 @@
 #include "fleet/kubernetes/secrets.h"
 
+#include "base/clock.h"
 #include "crypto/pkey.h"
 #include "fleet/client/vault.h"
 #include "fleet/core/kube_rules.h"
@@ -9,6 +10,9 @@
 #define KEYS_PATH        VAULT_STORE "/kubernetes"
 #define REVIEWER_PATH    "/api/v1/namespaces/kube-system/serviceaccounts/stead-vault/token"
 #define PROGRESS_SECRETS 200 /* They take a few seconds. */
+/* A pod can log in again for about a minute after its Node is gone, so the search is repeated. */
+#define SEARCH_PERIOD_NS (300 * NS_PER_S)
+#define TRANSIT_KEY_PATH VAULT_TRANSIT "/keys/" TRANSIT_KEY
 
 static int put_if_absent(struct fleet *f, const char *path, const struct json *body, struct err *e)
 {
@@ -43,7 +47,7 @@ int secrets_set_up_vault(struct fleet *f, struct err *e)
     int r = 0;
 
     if (kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION))
-        r = put_if_absent(f, VAULT_TRANSIT "/keys/" TRANSIT_KEY, NULL, e);
+        r = put_if_absent(f, TRANSIT_KEY_PATH, text_object(a, "type", "rsa-3072", NULL), e);
     if (r < 0 || !kube_has_addon(&f->roster.settings, ADDON_VAULT))
         return r;
     r = vault_call(f, "GET", "sys/auth", NULL, &methods, e);
@@ -65,9 +69,43 @@ int secrets_connect_login(struct fleet *f, struct err *e)
     const int r = kubernetes_request(f, "POST", REVIEWER_PATH, request, 0, &response, e);
     const struct json *config = text_object(
         a, "kubernetes_host", text_url(a, LOOPBACK, PORT_KUBE_PROXY), "kubernetes_ca_cert",
-        f->roster.settings.kubernetes.ca, "disable_local_ca_jwt", "true", "token_reviewer_jwt",
-        text_member(a, json_get(response, "status"), "token"), NULL);
+        f->roster.settings.kubernetes.ca, "disable_local_ca_jwt", "true", "leases_by_node", "true",
+        "token_reviewer_jwt", text_member(a, json_get(response, "status"), "token"), NULL);
     return r ?: vault_call(f, "POST", "auth/kubernetes/config", config, NULL, e);
+}
+
+/* The operator may have added Nodes that are no machines of the fleet. */
+static int revoke_if_removed(struct fleet *f, const char *name, struct err *e)
+{
+    struct json *node;
+    const int r = roster_find_name(&f->roster, name) ? 0 : kubernetes_get_node(f, name, &node, e);
+
+    if (r != ERR_NOT_FOUND)
+        return r;
+    return vault_call(f, "PUT", text_fmt(&f->a, "sys/leases/revoke-prefix/" POD_LOGINS "%s", name),
+                      text_object(&f->a, "sync", "false", NULL), NULL, e);
+}
+
+int secrets_revoke_removed_nodes(struct fleet *f, struct err *e)
+{
+    static uint64_t due_ns;
+    static size_t machines;
+    struct json *list = NULL;
+
+    if (!kube_has_addon(&f->roster.settings, ADDON_VAULT) ||
+        (machines == f->roster.n && clock_mono_ns(&clock_system) < due_ns))
+        return 0;
+    int r = vault_call(f, "GET", "sys/leases/lookup/" POD_LOGINS "?list=true", NULL, &list, e);
+    json_each (key, json_get(json_get(list, "data"), "keys")) {
+        const struct slice name = slice_trim(key->text, "/");
+        if (r == 0 && name.n < key->text.n)
+            r = revoke_if_removed(f, text_copy(&f->a, name), e);
+    }
+    if (r < 0 && r != ERR_NOT_FOUND)
+        return err_wrap(e, r, "revoke the logins of removed machines' pods");
+    machines = f->roster.n;
+    due_ns = clock_mono_ns(&clock_system) + SEARCH_PERIOD_NS;
+    return 0;
 }
 
 int secrets_get_keys(struct fleet *f, struct json **ret, struct err *e)
@@ -105,6 +143,19 @@ int secrets_make_keys(struct fleet *f, struct err *e)
                              e);
 }
 
+static int add_key(struct fleet *f, int64_t version, struct json *to, struct err *e)
+{
+    const char *number = text_fmt(&f->a, "%" PRId64, version);
+    struct json *response = NULL;
+    const int r = vault_call(f, "GET", TRANSIT_KEY_PATH, NULL, &response, e);
+    const struct json *key = json_get(json_get(json_get(response, "data"), "keys"), number);
+
+    json_set_cstr(to, "key",
+                  text_object(&f->a, "id", text_fmt(&f->a, "vault:v%s", number), "public_key",
+                              text_member(&f->a, key, "public_key"), NULL));
+    return r;
+}
+
 int secrets_transit(struct fleet *f, const struct json *body, struct json **ret, struct err *e)
 {
     const bool encrypts = json_get(body, "plaintext");
@@ -117,8 +168,9 @@ int secrets_transit(struct fleet *f, const struct json *body, struct json **ret,
         vault_call(f, "POST", path, text_object(&f->a, from, text_member(&f->a, body, from), NULL),
                    &response, e);
 
-    *ret = text_object(&f->a, to, text_member(&f->a, json_get(response, "data"), to), NULL);
-    return r;
+    const struct json *data = json_get(response, "data");
+    *ret = text_object(&f->a, to, text_member(&f->a, data, to), NULL);
+    return r < 0 || !encrypts ? r : add_key(f, json_get_i64(data, "key_version", 0), *ret, e);
 }
 
 struct rewriting {

@@ -10,14 +10,20 @@
 #define VAULT_TRANSIT "stead-transit"
 #define TRANSIT_KEY   "kubernetes"
 #define TRANSIT_ROUTE "/v1/kubernetes/transit"
+#define POD_LOGINS    "auth/kubernetes/login/"
 #define KMS_DIR       "/run/stead-kms"
 #define KMS_SOCKET    KMS_DIR "/kms.sock"
+/* It has the "id" and the "public_key" of the latest version of the key for Secrets. */
+#define KMS_KEY_FILE STATE_DIR "/kms-key.json"
 
 /* Makes the key for Secrets, and the pods' role and policy, unless they exist. It needs their
  * mounts and a root token. */
 int secrets_set_up_vault(struct fleet *f, struct err *e);
 /* Gives vault's login a token with which it asks the API about pods' tokens. */
 int secrets_connect_login(struct fleet *f, struct err *e);
+/* Revokes the tokens and leases that pods have got on Nodes that are gone. Their machines could
+ * renew them for ever. It is a step of the agent's rounds, and does nothing in most. */
+int secrets_revoke_removed_nodes(struct fleet *f, struct err *e);
 
 /* Makes the "key" that signs the tokens of service accounts, and with addons the "signer", a CA
  * with its key that signs approved requests. One that exists is kept. */
@@ -25,7 +31,8 @@ int secrets_make_keys(struct fleet *f, struct err *e);
 /* Reads both from this server's vault, as PEM. */
 int secrets_get_keys(struct fleet *f, struct json **ret, struct err *e);
 
-/* Has this server's vault turn a "plaintext" in base64 into a "ciphertext", or the reverse. */
+/* Has this server's vault turn a "plaintext" in base64 into a "ciphertext", or the reverse. A
+ * ciphertext comes with the "key" that has made it, as KMS_KEY_FILE has it. */
 int secrets_transit(struct fleet *f, const struct json *body, struct json **ret, struct err *e);
 /* Has the API servers store each Secret again that is not encrypted with the current key. */
 int secrets_rewrite(struct fleet *f, struct err *e);

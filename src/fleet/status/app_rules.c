@@ -75,14 +75,39 @@ void app_add_unit(struct arena *a, struct app_list *list, const struct app_unit 
         add(a, list, judge_unit(u));
 }
 
+static const char *pod_name(struct arena *a, const struct json *pod)
+{
+    const struct json *meta = json_get(pod, "metadata");
+
+    return text_fmt(a, "%s/%s", text_member(a, meta, "namespace"), text_member(a, meta, "name"));
+}
+
+static bool has_lasted(const struct json *condition, int64_t now_s)
+{
+    int64_t since_s = 0;
+
+    return rfc3339_read_seconds(json_get_str(condition, "lastTransitionTime"), &since_s) == 0 &&
+           now_s - since_s > START_MAX_S;
+}
+
+void app_add_unscheduled(struct arena *a, struct app_list *list, const struct json *pod,
+                         int64_t now_s)
+{
+    json_each (condition, json_get(json_get(pod, "status"), "conditions")) {
+        if (!slice_eq_str(json_get_str(condition, "reason"), "Unschedulable") ||
+            !has_lasted(condition, now_s))
+            continue;
+        const char *why = text_fmt(a, "is pending: %s", text_member(a, condition, "message"));
+        add(a, list, (struct app_fact){pod_name(a, pod), why, APP_FAILS});
+    }
+}
+
 void app_add_pod(struct arena *a, struct app_list *list, const struct json *pod,
                  const struct json *containers, int64_t now_s)
 {
     const struct json *meta = json_get(pod, "metadata"), *status = json_get(pod, "status");
     const struct slice phase = json_get_str(status, "phase");
-    struct app_fact app = {
-        text_fmt(a, "%s/%s", text_member(a, meta, "namespace"), text_member(a, meta, "name")),
-        "is not ready", APP_STARTS};
+    struct app_fact app = {pod_name(a, pod), "is not ready", APP_STARTS};
     bool ready = false, runs = false;
 
     /* Jobs, and pods that were evicted or are being deleted, are not meant to serve. */
@@ -91,13 +116,10 @@ void app_add_pod(struct arena *a, struct app_list *list, const struct json *pod,
         slice_eq_str(phase, "Succeeded"))
         return;
     json_each (condition, json_get(status, "conditions")) {
-        int64_t since_s = 0;
         if (!slice_eq_str(json_get_str(condition, "type"), "Ready"))
             continue;
         ready = slice_eq_str(json_get_str(condition, "status"), "True");
-        if (!ready &&
-            rfc3339_read_seconds(json_get_str(condition, "lastTransitionTime"), &since_s) == 0 &&
-            now_s - since_s > START_MAX_S)
+        if (!ready && has_lasted(condition, now_s))
             app.state = APP_FAILS;
     }
     json_each (container, json_get(status, "containerStatuses")) {

@@ -31,6 +31,10 @@ void app_add_unit(struct arena *a, struct app_list *list, const struct app_unit 
  * running pods, because after a reboot the API still shows the earlier ones as ready. */
 void app_add_pod(struct arena *a, struct app_list *list, const struct json *pod,
                  const struct json *containers, int64_t now_s);
+/* Adds a Pod that the scheduler has long found no Node for. One with a scheduling gate is left out.
+ */
+void app_add_unscheduled(struct arena *a, struct app_list *list, const struct json *pod,
+                         int64_t now_s);
 
 /*
  * Sets `awaited`, and returns the next `served`. An epoch is a text that changes whenever one of

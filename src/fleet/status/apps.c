@@ -29,6 +29,21 @@ static int list_pods(struct fleet *f, struct app_list *list, struct err *e)
     return 0;
 }
 
+/* These pods belong to no machine, so etcd's leader reports them, and no restart waits for them. */
+static int list_unscheduled(struct fleet *f, const struct facts *facts, struct app_list *list,
+                            struct err *e)
+{
+    struct json *pods = NULL;
+
+    if (!settings_have_kubernetes(&f->roster.settings) || !facts->etcd.leader ||
+        facts->etcd.leader != facts->etcd.id)
+        return 0;
+    const int r = kubernetes_list_unscheduled_pods(f, &pods, e);
+    json_each (pod, json_get(pods, "items"))
+        app_add_unscheduled(&f->a, list, pod, fleet_now_s());
+    return r;
+}
+
 static const char *read_epoch(struct fleet *f)
 {
     const char *ids = "", *id;
@@ -64,6 +79,7 @@ void apps_observe(struct fleet *f, bool ask_kubernetes, struct facts *facts)
     if (lock >= 0)
         (void)fleet_write_file(f, APPS_FILE, text_copy(&f->a, json_text(&f->a, served)), 0600, NULL,
                                NULL);
+    r = r ?: list_unscheduled(f, facts, &list, &e);
     facts->apps = list.v;
     facts->n_apps = list.n;
     facts->apps_failure = r < 0 ? text_fmt(&f->a, "%s", e.msg) : NULL;

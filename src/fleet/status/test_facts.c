@@ -88,6 +88,30 @@ static void a_pod_serves_if_it_is_ready_with_a_container_of_this_boot(void **sta
     }
 }
 
+static void a_pod_without_a_node_fails_after_a_while(void **state)
+{
+    static const struct {
+        char expected;
+        const char *reason;
+        int64_t age_s;
+    } cases[] = {
+        {'f', "Unschedulable", 999}, {'-', "Unschedulable", 9}, {'-', "SchedulingGated", 999}};
+    cleanup_test_arena struct arena a;
+
+    arena_init(&a, ARENA_MAX);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const char *text = text_fmt(&a,
+                                    "{\"status\":{\"conditions\":[{\"reason\":\"%s\","
+                                    "\"lastTransitionTime\":\"1970-01-01T00:00:01Z\"}]}}",
+                                    cases[i].reason);
+        struct app_list list = {0};
+        struct json *pod = NULL;
+        assert_int_equal(json_parse_object(&a, slice_str(text), &pod, NULL), 0);
+        app_add_unscheduled(&a, &list, pod, cases[i].age_s);
+        assert_int_equal(letter_of(&list), cases[i].expected);
+    }
+}
+
 /* In a life, R is a restart and ? a look that fails. W marks the looks that hold up the fleet. */
 static void a_restart_waits_only_for_what_served_before_it(void **state)
 {
@@ -144,6 +168,7 @@ int main(void)
         cmocka_unit_test(only_commands_that_run_a_pod_or_announce_are_applications),
         cmocka_unit_test(a_unit_serves_once_it_has_settled_and_is_announced),
         cmocka_unit_test(a_pod_serves_if_it_is_ready_with_a_container_of_this_boot),
+        cmocka_unit_test(a_pod_without_a_node_fails_after_a_while),
         cmocka_unit_test(a_restart_waits_only_for_what_served_before_it),
         cmocka_unit_test(a_status_each_minute_reads_about_one_secret_an_hour),
     };
