@@ -61,10 +61,11 @@ static inline struct slice request_host_name(struct slice host)
 /* Returns *rest up to the separator, and moves *rest behind that or to its end. */
 static inline struct slice request_cut(struct slice *rest, uint8_t separator)
 {
-    const uint8_t *end = rest->n ? memchr(rest->p, separator, rest->n) : NULL;
-    const struct slice item = {rest->p, end ? (size_t)(end - rest->p) : rest->n};
+    struct slice item = {rest->p, 0};
 
-    *rest = slice_skip(*rest, item.n + (end != NULL));
+    while (item.n < rest->n && item.p[item.n] != separator)
+        item.n++;
+    *rest = slice_skip(*rest, item.n + (item.n < rest->n));
     return item;
 }
 
