@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterator, Sequence
 from common import BUILD, ROOT, cpu_seconds, medians, memory, number, say
 
 CONNECTIONS = 64
-ROUNDS, SECONDS = 5, 8
+ROUNDS, SECONDS = 5, 5
 START_S = 120
 CORES = len(os.sched_getaffinity(0))
 ROUTES, CHANGES = 10_000, 100
