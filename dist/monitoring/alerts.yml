@@ -165,6 +165,16 @@ groups:
         expr: vulcand_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warning}
         annotations: {summary: "A certificate of vulcand at {{ $labels.instance }} expires within 7 days, or has expired."}
+      - alert: VulcandNoCertificate
+        expr: vulcand_acme_expiry_timestamp_seconds == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "ACME has delivered no certificate for {{ $labels.name }}."}
+      - alert: FloatingAddressHolders
+        expr: sum by (address) (stead_vip_held) != 1
+        for: 5m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $value }} machines hold the floating address {{ $labels.address }}."}
 
   - name: stead-flannel
     rules:

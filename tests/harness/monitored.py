@@ -103,6 +103,7 @@ def vulcand(folder):
     with Vulcand() as server:
         server.start().route("web", 'Path("/")', f"http://127.0.0.1:{free_port()}")
         server.put("hosts", Name="web.test", Settings={"KeyPair": {"Cert": cert, "Key": key}})
+        server.put("hosts", Name="acme.test", Settings={"AutoCert": {"DirectoryURL": f"https://127.0.0.1:{free_port()}/"}})
 
         def scrape():
             assert server.get().status == 502
@@ -143,10 +144,12 @@ def issue_scraper(made, server):
 @contextlib.contextmanager
 def fleet(_):
     with Machines() as machines:
-        made, server = found(machines, servers="a", workers="", options=["--services=none"])
+        made, server = found(machines, servers="a", workers="", options=["--services=vulcand"])
+        server.sh("stead config set floating-address 10.0.0.100")
+        server.until("ip address | grep 10.0.0.100")
         server.sh("""echo '{"time_s":'$(date +%s)',"file":"/x","size":1}' >/var/lib/stead-fleet/backup.json""")
         options = issue_scraper(made, server)
-        yield lambda: server.sh(f"curl -sSf {options} https://{server.address}:2390/metrics") + "\n"
+        yield lambda: server.sh(f"curl -sSf {options} https://{server.address}:2390/metrics{{,/vip}}") + "\n"
 
 
 JOBS = {"fleet": fleet, "etcd": etcd, "vault": vault, "skydns": skydns, "vulcand": vulcand, "flannel": flannel, "rkt-cri": rkt_cri}

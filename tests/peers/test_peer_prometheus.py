@@ -63,6 +63,9 @@ CASES = {
     "VulcandFailingRequests": (11, {'vulcand_frontend_requests_total{frontend="web",code="5xx"}': "0+6x30|0+4x30",
                                     'vulcand_frontend_requests_total{frontend="web",code="4xx"}': "0+94x30|0+96x30"}),
     "VulcandCertificateExpiring": (0, {"vulcand_certificate_expiry_timestamp_seconds": f"{6 * 86400}x30|{8 * 86400}x30"}),
+    "VulcandNoCertificate": (15, {"vulcand_acme_expiry_timestamp_seconds": "0x30|0 0 9999999x30"}),
+    "FloatingAddressHolders": (5, {'stead_vip_held{address="x",instance="a"}': "1x9 0x20|1x9 0x20",
+                                   'stead_vip_held{address="x",instance="b"}': "1x9 0x20|0x9 1x20"}),
     "FlannelNotReady": (5, {"flannel_ready": "0x30|0 0 1x30"}),
     "FlannelStale": (5, {"flannel_etcd_current": "0x30|0 0 1x30"}),
     "FlannelProblems": (10, {"flannel_problems": "1x30|1 1 0x30"}),
@@ -148,10 +151,10 @@ def test_every_query_of_the_dashboard_has_data(tmp_path):
         until(lambda: "ready to receive" in (tmp_path / "log").read_text())
         until(lambda: values("count(sum_over_time(up[5m]) >= 2)") == [str(len(JOBS))], pause=0.5)
         assert [query for query in dashboard_queries() if not values(query)] == []
-        # The test's certificate lasts for a day, and vulcand's backend has no server that listens. A busy machine may add the
+        # The test's certificate lasts for a day, and neither vulcand's backend nor its CA listens. A busy machine may add the
         # alerts that are left out.
         assert {name for name, query in alerts().items() if values(query)} - {"EtcdSlowDisk", "ServerDown", "VaultSealedOrDown"} == {
-            "VulcandCertificateExpiring", "VulcandFailingRequests"}
+            "VulcandCertificateExpiring", "VulcandFailingRequests", "VulcandNoCertificate"}
 
 
 @pytest.mark.slow

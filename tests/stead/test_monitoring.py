@@ -16,7 +16,7 @@ def selectors():
         query = re.sub(r"\[.*?\]|\b(by|without) \(.*?\)| offset \w+", "", query)
         for name, labels in re.findall(r"\b([a-z]\w*)\b(?! *\()(\{.*?\})?", re.sub(r" (and|or) ", " * ", query)):
             matchers = dict(re.findall(r'(\w+)="(.*?)"', labels))
-            prefix = name.replace("stead_fleet_", "fleet_").split("_")[0]
+            prefix = re.sub("stead_(fleet|vip)_", "fleet_", name).split("_")[0]
             if name != "up":
                 yield matchers.pop("job", JOB_OF_PREFIX.get(prefix, prefix)), name, matchers
 
