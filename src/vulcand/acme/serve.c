@@ -67,7 +67,9 @@ void serve_name(struct acme *acme, struct name *name, const struct model_host *h
             continue;
         const struct acme_record *r = &entry->record;
 
-        if (r->order.key_authorization && !r->txt && (!pending || r->due_s > pending->record.due_s))
+        /* An order that was left at the former CA must not hide the new one's challenge. */
+        if (r->order.key_authorization && !r->txt &&
+            (!pending || r->ordered_s > pending->record.ordered_s))
             pending = entry;
         if (r->chain && (!latest || r->expires_s > latest->record.expires_s))
             latest = entry;
