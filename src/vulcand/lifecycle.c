@@ -159,9 +159,26 @@ static void on_upgrade(void *ctx, int number)
         v->successor = v->child = handover_pid(v->handover);
 }
 
+static void on_notice_over(uv_timer_t *timer)
+{
+    stop(timer->data);
+}
+
+/* Whoever polls /v2/ready gets time to send the clients elsewhere, before the ports close. */
 static void on_stop(void *ctx, int number)
 {
-    stop(ctx);
+    struct vulcand *v = ctx;
+
+    if (v->state == SERVING && !v->handover && api_set_leaving(v->api)) {
+        v->state = LEAVING;
+        uv_timer_start(&v->drain_timer, on_notice_over, API_NOTICE_MS, 0);
+        return;
+    }
+    if (v->state == LEAVING) {
+        uv_timer_stop(&v->drain_timer);
+        stop(v); /* This is the first signal's part. */
+    }
+    stop(v);
 }
 
 static void on_reload(void *ctx, int number)

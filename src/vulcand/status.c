@@ -2,45 +2,50 @@
  * first word. */
 #include "base/clock.h"
 #include "base/notify.h"
+#include "base/utf8.h"
 #include "vulcand/acme/acme.h"
 #include "vulcand/vulcand.h"
 
 #define REPEAT_MS 2000 /* how long the status line may lag behind the hosts */
 
-/* Returns NULL if all hosts can be served. */
-static const char *hosts_warning(const struct vulcand *v)
+/* Returns a text for free(), or NULL if all hosts can be served. */
+static char *hosts_warning(const struct vulcand *v)
 {
     if (!sources_are_loaded(v->sources))
-        return "warning: the routes of Kubernetes are not loaded";
+        return xstrdup("the routes of Kubernetes are not loaded");
     if (controller_is_failing(v->kube))
-        return "warning: the routes of Kubernetes may be out of date";
+        return xstrdup("the routes of Kubernetes may be out of date");
     if (routing_has_bad_hosts(v->routing))
-        return "warning: a host cannot be unsealed or is invalid";
-    const int64_t expiry_s = certs_earliest_expiry_s(v->certs);
-    const int64_t now_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
-    return expiry_s && expiry_s < now_s ? "warning: a host's certificate has expired"
-                                        : acme_warning(v->acme);
+        return xstrdup("a host cannot be unsealed or is invalid");
+    const char *expired =
+        certs_expired_host(v->certs, (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S));
+    return expired ? xasprintf("a host's certificate has expired: %s", expired) : NULL;
 }
 
-static const char *listener_problem(void *proxy, const char *id)
+static const char *problem_of(void *ctx, const char *id)
 {
-    return proxy_listener_problem(proxy, id);
+    const struct vulcand *v = ctx;
+
+    return proxy_listener_problem(v->proxy, id) ?: acme_host_problem(v->acme, id);
 }
 
 /* The line is repeated, because systemd ignores a new binary until the old one has named it, and
  * because the store uses the line while etcd is unreachable. */
 static void show_bad_hosts(uv_timer_t *timer)
 {
-    const struct vulcand *v = timer->data;
+    struct vulcand *v = timer->data;
 
     if (v->state == SERVING)
-        controller_check_listeners(v->kube, listener_problem, v->proxy);
+        controller_check_problems(v->kube, problem_of, v);
     if (v->state != SERVING || !store_is_current(v->store))
         return;
-    const char *warning = hosts_warning(v);
+    cleanup_free char *why = hosts_warning(v) ?: proxy_listeners_warning(v->proxy) ?: acme_warning(v->acme);
+    cleanup_free char *warning = why ? xasprintf("warning: %s", why) : NULL;
     notify_problem(warning);
     if (warning) {
         cleanup_free char *line = xasprintf("STATUS=%s", warning);
+        line[strcspn(line, "\n")] = '\0';
+        utf8_tame(line, strlen(line), false);
         (void)notify_send(line);
     }
 }

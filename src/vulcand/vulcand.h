@@ -8,7 +8,8 @@
 #include "vulcand/store/source.h"
 #include "vulcand/store/store.h"
 
-enum state { LOADING, SERVING, HANDED_OVER, STOPPING };
+/* A process that is LEAVING still serves, while its traffic is sent elsewhere. */
+enum state { LOADING, SERVING, LEAVING, HANDED_OVER, STOPPING };
 
 struct vulcand {
     struct conf conf;

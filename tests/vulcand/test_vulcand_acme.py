@@ -16,7 +16,7 @@ from cryptography import x509
 from harness import acme
 from harness.gateway import b64, call
 from harness.kube_api import KubeApi
-from harness.kube_routes import ingress, tls_secret
+from harness.kube_routes import gateway, ingress, tls_secret
 from harness.pebble import Pebble, Response
 from harness.ports import free_port
 from harness.ring import needs
@@ -25,6 +25,7 @@ from harness.skydns import Keys, Skydns
 from harness.vault import VaultServer
 from harness.vulcand import SEAL_KEY, Vulcand, fetch, new_vulcand
 from harness.wait import PATIENCE_S, until
+from harness.web import Answer, Request
 
 __all__ = ["new_vulcand"]
 pytestmark = [needs("vulcand"), pytest.mark.slow]
@@ -289,3 +290,56 @@ def test_an_ingress_gets_a_certificate_that_a_wrong_seal_key_cannot_take(new_vul
         v.process.send_signal(signal.SIGUSR2)
         until(lambda: "without serving" in v.log or not v.alive())
         assert "can unseal none" in v.log and served(ca.tls_port, "a.test") == cert
+
+
+def test_a_failed_name_is_listed_and_can_be_retried_alone(new_vulcand: New, fresh: Server, ca: Pebble) -> None:
+    refusal = 429, {"Retry-After": str(DAY)}, b'{"type": "urn:ietf:params:acme:error:rateLimited", "detail": "too \\u001b[2Jmany"}'
+    ca.before = lambda path: refusal if path == "/sign-me-up" else None
+    v = new_vulcand(*ca.flags, "-port", ca.http_port, etcd=fresh)
+    listen(v, ca.tls_port)
+    route(v, "b.test", "a.test")
+    until(lambda: v.vctl("acme", "ls").count("too ?[2Jmany") == 2, pause=0.1)
+    ca.before = lambda path: (403, {"Retry-After": str(DAY)}, b"") if path == "/order-plz" else None
+    assert "again: 2" in v.vctl("acme", "retry")
+    until(lambda: v.vctl("acme", "ls").count("with 403") == 2, pause=0.1)
+    ca.before = lambda path: None
+    assert "no certificate is ordered" in v.vctl("acme", "retry", "-name", "c.test", status=1)
+    assert "again: 1" in v.vctl("acme", "retry", "-name", "A.test")
+    expiry = issued(v, ca.tls_port, "a.test").not_valid_after
+    a, b = v.api("GET", "acme")[1]["Names"]
+    assert a == {"Name": "a.test", "Expiry": f"{expiry.isoformat()}Z", "Retry": "", "Error": ""}
+    assert b["Retry"] and not b["Expiry"] and "again: 0" in v.vctl("acme", "retry", "-name", "a.test")
+    assert len(ca.requests("/order-plz")) == 1
+
+
+def test_an_order_that_is_left_at_the_former_ca_hides_no_challenge(new_vulcand: New, fresh: Server, ca: Pebble) -> None:
+    ca.before = lambda path: (503, {"Retry-After": str(DAY)}, b"") if path.startswith("/chalZ") else None
+    v = new_vulcand(*ca.flags, "-port", ca.http_port, "-acmeChallenges", "http-01", etcd=fresh)
+    listen(v, ca.tls_port)
+    route(v, "a.test")
+    until(lambda: record(fresh, "a.test").get("Outages"), pause=0.1)
+    ca.before = lambda path: None
+    v.put("hosts", Name="a.test", Settings={"AutoCert": {"Key": ca.pki.ca_key.read_text()}})  # Another account counts as another CA.
+    until(lambda: served(ca.tls_port, "a.test") or "has failed" in v.log, pause=0.1)
+    assert served(ca.tls_port, "a.test")
+
+
+class TakesWrites(KubeApi):
+    def answer(self, request: Request) -> Answer:
+        return super().answer(request) if request.method == "GET" else Answer(body=b"{}")
+
+
+def test_an_ingress_and_a_gateway_are_told_why_acme_fails(new_vulcand: New, fresh: Server, ca: Pebble) -> None:
+    web = gateway("web", free_port())
+    web["spec"]["listeners"][0] |= {"protocol": "HTTPS", "hostname": "other.example", "tls": {"options": {"stead/certificate": "acme"}}}
+    with TakesWrites() as api:
+        api.put("ingressclasses", {"metadata": {"name": "vulcand"}, "spec": {"controller": "stead/vulcand"}})
+        api.put("gatewayclasses", {"metadata": {"name": "vulcand"}, "spec": {"controllerName": "stead/vulcand"}})
+        api.put("gateways", web)
+        api.put("ingresses", ingress("missing.test", "web", tls=[{"hosts": ["missing.test"]}]))
+        new_vulcand(*ca.flags, "-acmeDomains", "test", "-kubeAPI", api.url, "-ingressPort", ca.http_port, "-ingressTLSPort", ca.tls_port, etcd=fresh)
+
+        def events() -> str:
+            return str([(event["involvedObject"]["kind"], event["message"]) for event in (json.loads(r.body) for r in api.asked("/events$"))])
+        until(lambda: "'Ingress', 'ACME fails for missing.test: http-01 has failed" in events(), pause=0.1)
+        until(lambda: "'Gateway', 'ACME fails for other.example: a name from Kubernetes" in events(), pause=0.1)

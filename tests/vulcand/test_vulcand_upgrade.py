@@ -251,3 +251,16 @@ def test_stopping_waits_for_requests_but_not_for_ever(new_vulcand, raw_server, f
     released.set()
     assert response.endswith(b"Connection: close\r\n\r\nok") if finishes else response == b""
     assert v.process.wait(PATIENCE_S) == 0
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("signals", [1, 2])
+def test_whoever_polls_the_readiness_learns_of_a_stop_before_the_ports_close(new_vulcand, signals):
+    v = new_vulcand()
+    assert v.api("GET", "ready")[0] == 200
+    v.process.terminate()
+    until(lambda: v.api("GET", "ready")[0] == 503)
+    assert v.get().status == 404
+    if signals == 2:
+        v.process.terminate()
+    assert v.process.wait(PATIENCE_S) == 0

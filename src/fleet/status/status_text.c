@@ -3,6 +3,7 @@
 
 #include <fnmatch.h>
 
+#define ASK_ACME                 "'stead vctl acme ls' there says why. Mend that, and type 'stead vctl acme retry'."
 #define TEXT_MAX                 200 /* bytes of a foreign text: two or three lines of a screen */
 #define RENEWED_IF_DATE_IS_RIGHT "If the date is right, it is renewed once vault is unsealed."
 
@@ -48,6 +49,12 @@ const char *status_advice(const char *problem)
          "See \"A server without its data\" in docs/guides/troubleshooting.md."},
         {"a former address *", "Correct its --dns and restart it, or delete it in Kubernetes."},
         {"flanneld reports: *", "'journalctl -u stead-flanneld' there has its log."},
+        {"vulcand reports: ACME *", ASK_ACME},
+        {"vulcand reports: * has expired: acme/*", ASK_ACME},
+        {"vulcand reports: the listener *",
+         "Stop the program that 'ss -lnp' shows at that port there, or change the listener."},
+        {"vulcand reports: the routes of *",
+         "It catches up once Kubernetes' API responds; 'stead logs vulcand' has more."},
         {"vulcand reports: *",
          "See \"TLS on the load balancer\" in docs/guides/troubleshooting.md."},
         {"vault is sealed", "Type 'stead unseal' on a server."},

@@ -32,6 +32,7 @@ struct entry *entry_get(struct ca *ca, const char *name)
 static void entry_clear(struct entry *entry)
 {
     free(entry->value);
+    free(entry->trouble);
     arena_deinit(&entry->arena);
     *entry = (struct entry){.name = entry->name, .is_busy = entry->is_busy};
 }

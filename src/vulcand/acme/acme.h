@@ -46,8 +46,16 @@ void acme_commit(struct acme *acme);
 bool acme_can_unseal(const struct acme *acme);
 /* Returns whether a wanted name has a stored certificate that is not served. */
 bool acme_lacks_certificates(const struct acme *acme);
-/* Returns a static text for systemd's status line, or NULL if nobody has to act. */
-const char *acme_warning(const struct acme *acme);
+/* Returns a text for systemd's status line and for free(), or NULL if no operator has to act. */
+char *acme_warning(const struct acme *acme);
+/* Returns why a host with one name gets no certificate, or NULL. It is valid until a key changes.
+ */
+const char *acme_host_problem(const struct acme *acme, const char *id);
+/* Appends the wanted names and their states as JSON, in byte order. Returns 0 or -ENOBUFS. */
+int acme_list_write(const struct acme *acme, struct buf *out);
+/* Ends the pause that follows a failure, for one name or with "" for all. Certificates stay.
+ * Returns how many names are tried again, or ERR_NOT_FOUND. */
+int acme_retry(struct acme *acme, const char *text, struct err *e);
 /* Appends the metrics. Returns 0 or -ENOBUFS. */
 int acme_metrics_write(const struct acme *acme, struct buf *out);
 

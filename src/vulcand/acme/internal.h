@@ -15,9 +15,10 @@ struct entry {
     char *value; /* NULL if nothing is stored */
     struct arena arena;
     struct acme_record record;
-    bool is_unreadable;        /* Such a record stays, since another vulcand may read it. */
-    bool is_busy, has_trouble; /* Trouble is a failure of this vulcand, and not of the CA. */
-    uint64_t resume_ms;        /* No step begins before this time of the loop. */
+    bool is_unreadable;       /* Such a record stays, since another vulcand may read it. */
+    bool is_busy, must_retry; /* The second is set by acme_retry, until the record changes. */
+    char *trouble;      /* why this vulcand, and not the CA, has failed the last step; or NULL */
+    uint64_t resume_ms; /* No step begins before this time of the loop. */
 };
 
 struct slot {
@@ -51,6 +52,7 @@ struct name {
     struct ca *ca;                          /* NULL if no certificate is wanted */
     const struct model_auto_cert *settings; /* if one is */
     const char *obstacle;                   /* why it cannot be ordered, or NULL */
+    bool is_stored;                         /* false if Kubernetes wants it */
     struct model_host *served;              /* the host that carries its certificate, or NULL */
     char served_digest[ACME_DIGEST_CHARS], challenge_digest[ACME_DIGEST_CHARS];
 };
@@ -83,6 +85,9 @@ void names_deinit(struct acme *acme);
 
 /* serve.c installs or removes a name's challenge and certificate. The host may be NULL. */
 void serve_name(struct acme *acme, struct name *name, const struct model_host *host);
+
+/* report.c returns the last failure of a wanted name or its account, or NULL after a success. */
+const char *name_problem(const struct name *name);
 
 /* schedule.c starts the steps that are due, in a moment and then regularly. */
 void schedule_soon(struct acme *acme);

@@ -128,6 +128,7 @@ static void update(struct acme *acme, struct name *name)
         log_error("acme", "no certificate is ordered", LOG_STR("name", name->text),
                   LOG_STR("error", obstacle));
     name->obstacle = obstacle;
+    name->is_stored = owner && owner->is_stored;
     /* Kubernetes has a host for each address, and they share the one certificate. */
     serve_name(acme, name, host && owner->is_stored ? host : NULL);
 }
@@ -204,6 +205,14 @@ void acme_host_changed(struct acme *acme, const char *id, const struct model_obj
     }
     owner_put(acme, owner);
     acme->hosts_changed = true;
+}
+
+const char *acme_host_problem(const struct acme *acme, const char *id)
+{
+    cleanup_free char *key = xasprintf("host/%s", id);
+    const struct owner *owner = map_get(&acme->owners, slice_str(key));
+
+    return owner && owner->mentions->name->ca ? name_problem(owner->mentions->name) : NULL;
 }
 
 void names_frontend_changed(struct acme *acme, const struct model_key *key,

@@ -1,4 +1,6 @@
 /* schedule: asks the plan which steps are due, and gives them to threads. */
+#include <strings.h>
+
 #include "base/log.h"
 #include "vulcand/acme/internal.h"
 
@@ -21,11 +23,14 @@ static void finish(struct pool_job *work)
     const struct slice value = slice_str(s->job.value);
     struct acme *acme = s->acme;
 
-    if (s->result < 0 && !entry->has_trouble)
+    if (s->result < 0 && !entry->trouble)
         log_error("acme", "this vulcand cannot work on a record", LOG_STR("key", s->job.key),
                   LOG_STR("error", s->error.msg));
     entry->is_busy = false;
-    entry->has_trouble = s->result < 0;
+    free(entry->trouble);
+    /* If another vulcand has gone on meanwhile, no later step may come to clear the trouble. */
+    entry->trouble =
+        s->result < 0 && slice_eq_str(value, entry->value) ? xstrdup(s->error.msg) : NULL;
     /* Until the watch brings the new value, another step would only meet a conflict. */
     if (s->result != 0 || !slice_eq_str(value, entry->value))
         entry->resume_ms = uv_now(acme->timer.loop) + (s->result < 0 ? TROUBLE_MS : TICK_MS);
@@ -92,9 +97,20 @@ static bool start(struct acme *acme, struct ca *ca, struct entry *entry, enum ac
     return true;
 }
 
+/* Returns the record as the plan is to see it. After acme_retry, its failures delay nothing. */
+static struct acme_record record_to_plan(const struct entry *entry)
+{
+    struct acme_record r = entry->record;
+
+    if (entry->must_retry)
+        r.due_s = r.n_failures = 0;
+    return r;
+}
+
 static void schedule_ca(struct acme *acme, struct ca *ca, int64_t now_s)
 {
     const struct model_auto_cert *settings = NULL;
+    const struct acme_record account = record_to_plan(&ca->account);
     struct entry *unused = NULL;
     struct acme_load load = {0};
 
@@ -111,16 +127,17 @@ static void schedule_ca(struct acme *acme, struct ca *ca, int64_t now_s)
             else if (!entry->is_busy)
                 unused = entry;
         } else if (!name->obstacle) {
+            const struct acme_record record = record_to_plan(entry);
+
             settings = settings && *settings->email ? settings : name->settings;
             if (ca->account.record.account_url)
-                step = acme_plan_name(&entry->record, &load,
+                step = acme_plan_name(&record, &load,
                                       name->settings->renew_before_ns / (int64_t)NS_PER_S, now_s);
         }
         load.n_open += start(acme, ca, entry, step, NULL) && step == ACME_ORDER;
     }
     if (settings)
-        start(acme, ca, &ca->account, acme_plan_account(&ca->account.record, &load, now_s),
-              settings);
+        start(acme, ca, &ca->account, acme_plan_account(&account, &load, now_s), settings);
     if (unused)
         entry_free(map_remove(&ca->entries, slice_str(unused->name)));
     /* Days may pass until the next step, so no connection is kept for it. */
@@ -149,4 +166,29 @@ void schedule_soon(struct acme *acme)
 {
     if (!uv_is_active((uv_handle_t *)&acme->timer) || uv_timer_get_due_in(&acme->timer) > SOON_MS)
         uv_timer_start(&acme->timer, on_tick, SOON_MS, TICK_MS);
+}
+
+/* The pause before ACME_RESPOND stays, because a challenge needs it to reach all servers. */
+static bool retry(struct entry *entry)
+{
+    entry->must_retry = entry->record.error && entry->record.order.step != ACME_RESPOND;
+    return entry->must_retry;
+}
+
+int acme_retry(struct acme *acme, const char *text, struct err *e)
+{
+    bool is_found = !*text;
+    int n = 0;
+
+    map_for_each (it, &acme->names) {
+        const struct name *name = it->value;
+
+        if (!name->ca || name->obstacle || (*text && strcasecmp(text, name->text) != 0))
+            continue;
+        const bool retries_account = retry(&name->ca->account);
+
+        n += retry(entry_get(name->ca, name->text)) || retries_account;
+        is_found = true;
+    }
+    return is_found ? n : err_say(e, ERR_NOT_FOUND, "no certificate is ordered for that name");
 }

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "io/server.h"
+#include "vulcand/acme/acme.h"
 #include "vulcand/api/metrics.h"
 #include "vulcand/api/responses.h"
 #include "vulcand/api/workers.h"
@@ -21,7 +22,8 @@ struct api {
     struct api_conf conf;
     struct io_server *server;
     struct workers *workers;
-    bool is_ready;
+    bool is_ready, is_leaving;
+    uint64_t watched_until_ms; /* Until then, somebody is taken to poll /v2/ready. */
     uint64_t quiet_until_ms;
     void (*done)(void *ctx);
     void *done_ctx;
@@ -58,6 +60,15 @@ static int set_severity(const struct http_request *rq, struct buf *out, struct e
     return err_set(e, ERR_MALFORMED, "severity must be debug, info, warn, error or fatal");
 }
 
+static int retry_acme(struct api *api, const struct http_request *rq, struct buf *out,
+                      struct err *e)
+{
+    cleanup_buf struct buf name = {.max = MODEL_VALUE_MAX};
+    const int n = acme_retry(api->conf.acme, api_parameter(rq, "name", &name), e);
+
+    return n < 0 ? n : buf_printf(out, "{\"Retried\":%d}", n);
+}
+
 static int serve_on_loop(struct api *api, enum api_action action, const struct http_request *rq,
                          struct buf *out, struct err *e)
 {
@@ -73,6 +84,10 @@ static int serve_on_loop(struct api *api, enum api_action action, const struct h
         return serve_top(api->conf.routing, MODEL_FRONTEND, rq, out, e);
     case API_TOP_SERVERS:
         return serve_top(api->conf.routing, MODEL_SERVER, rq, out, e);
+    case API_ACME_LIST:
+        return acme_list_write(api->conf.acme, out);
+    case API_ACME_RETRY:
+        return retry_acme(api, rq, out, e);
     default:
         return err_set(e, ERR_NOT_FOUND, "Object not found");
     }
@@ -124,11 +139,17 @@ static void handle(void *ctx, struct http_exchange *x)
         respond_message(x, 403, refusal);
         return;
     }
-    if ((!api->is_ready && (is_status || action >= API_LIST)) ||
+    if ((!api->is_ready && (is_status || action >= API_ACME_LIST)) ||
         (action == API_READY && api->conf.routing->is_incomplete)) {
         respond_message(x, 503, "the configuration has not been loaded yet");
         return;
     }
+    if (action == API_READY && api->is_leaving) {
+        respond_message(x, 503, "this vulcand is about to stop");
+        return;
+    }
+    if (action == API_READY)
+        api->watched_until_ms = uv_now(api->loop) + API_NOTICE_MS;
     if (action >= API_LIST) {
         workers_submit(api->workers, x, action, &key);
         return;
@@ -177,6 +198,12 @@ int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, stru
 void api_set_ready(struct api *api)
 {
     api->is_ready = true;
+}
+
+bool api_set_leaving(struct api *api)
+{
+    api->is_leaving = true;
+    return uv_now(api->loop) < api->watched_until_ms;
 }
 
 static void on_workers_stopped(void *ctx)

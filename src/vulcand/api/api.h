@@ -9,6 +9,9 @@
 
 #include "vulcand/store/store.h"
 
+#define API_NOTICE_MS                                                                              \
+    2000 /* stead-vip moves an address this soon after its check begins to fail. */
+
 struct acme;
 struct api;
 struct report;
@@ -24,13 +27,15 @@ struct api_conf {
     struct store *store;
     struct routing *routing; /* for /v2/top */
     struct report *report;   /* for /metrics */
-    struct acme *acme;       /* likewise */
+    struct acme *acme;       /* for that and /v2/acme */
 };
 
 /* Starts to serve once the loop runs. Returns 0 or a negative code. */
 int api_new(uv_loop_t *loop, const struct api_conf *conf, struct api **ret, struct err *e);
 /* Says that traffic is being served. Until then, the status and the objects respond with 503. */
 void api_set_ready(struct api *api);
+/* Lets /v2/ready fail from now on. Returns whether it has succeeded within API_NOTICE_MS. */
+bool api_set_leaving(struct api *api);
 /* Stops accepting, finishes the requests that have begun, frees the API and then calls done. */
 void api_stop(struct api *api, void (*done)(void *ctx), void *ctx);
 

@@ -23,6 +23,8 @@ static const struct {
     {"PUT", "/v2/log/severity", API_SET_SEVERITY},
     {"GET", "/v2/top/frontends", API_TOP_FRONTENDS},
     {"GET", "/v2/top/servers", API_TOP_SERVERS},
+    {"GET", "/v2/acme", API_ACME_LIST},
+    {"PUT", "/v2/acme/retry", API_ACME_RETRY},
 };
 
 static const struct {

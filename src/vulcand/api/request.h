@@ -17,6 +17,9 @@ enum api_action {
     API_SET_SEVERITY,
     API_TOP_FRONTENDS,
     API_TOP_SERVERS,
+    /* From here on, they need the configuration. */
+    API_ACME_LIST,
+    API_ACME_RETRY,
     /* These need the store. */
     API_LIST,
     API_GET,

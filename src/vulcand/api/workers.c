@@ -52,6 +52,9 @@ static enum pool_next run_job(struct pool_job *work)
     }
     job->result =
         serve_object(self->objects, job->action, &job->key, job->body, &job->response, &job->error);
+    if (job->result == ERR_PERMISSION_DENIED)
+        err_say(&job->error, job->result,
+                "%s for this vulcand's user; in a fleet, use vctl on a server", job->error.msg);
     if (api_status_of(job->result) == 503) {
         err_wrap(&job->error, job->result, "etcd is unavailable");
         self->failed_ns = clock_mono_ns(&clock_system);

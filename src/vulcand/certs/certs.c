@@ -322,6 +322,19 @@ int64_t certs_earliest_expiry_s(const struct certs *c)
     return earliest_s;
 }
 
+const char *certs_expired_host(const struct certs *c, int64_t now_s)
+{
+    const char *first = NULL;
+
+    map_for_each (it, &c->hosts) {
+        const struct host *h = it->value;
+
+        if (h->pair.leaf && h->expiry_s < now_s && (!first || strcmp(h->id, first) < 0))
+            first = h->id;
+    }
+    return first;
+}
+
 void certs_warn_of_expiry(struct certs *c, int64_t now_s)
 {
     map_for_each (it, &c->hosts) {

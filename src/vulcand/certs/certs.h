@@ -66,6 +66,8 @@ int certs_staple(struct certs *c, const char *host, struct slice response_der);
 
 /* Returns when the first certificate expires, in seconds since 1970, or 0 if there is none. */
 int64_t certs_earliest_expiry_s(const struct certs *c);
+/* Returns the first id in byte order of a host whose certificate has expired, or NULL. */
+const char *certs_expired_host(const struct certs *c, int64_t now_s);
 /* Logs the certificates that expire soon or have expired, each once a day and at its expiry. */
 void certs_warn_of_expiry(struct certs *c, int64_t now_s);
 /* Replaces the oldest key of session tickets, if the newest is an hour old. */

@@ -91,6 +91,8 @@ int run_ls(struct ctl *c);
 int run_show(struct ctl *c);
 int run_upsert(struct ctl *c);
 int run_rm(struct ctl *c);
+int run_acme_ls(struct ctl *c);
+int run_acme_retry(struct ctl *c);
 int run_top(struct ctl *c);
 int run_get_severity(struct ctl *c);
 int run_set_severity(struct ctl *c);

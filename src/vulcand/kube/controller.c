@@ -185,12 +185,12 @@ int controller_new(uv_loop_t *loop, const struct controller_conf *conf, struct c
     return 0;
 }
 
-void controller_check_listeners(struct controller *c,
-                                const char *(*problem_of)(void *ctx, const char *id), void *ctx)
+void controller_check_problems(struct controller *c,
+                               const char *(*problem_of)(void *ctx, const char *id), void *ctx)
 {
     if (!c)
         return;
-    translator_check_listeners(c->translator, problem_of, ctx);
+    translator_check_problems(c->translator, problem_of, ctx);
     on_change(c);
 }
 

@@ -33,9 +33,9 @@ struct controller_conf {
 /* Returns 0, or what is wrong with the flags or their files. */
 int controller_new(uv_loop_t *loop, const struct controller_conf *conf, struct controller **ret,
                    struct err *e);
-/* Tells Gateways why their listeners are not open. Call it now and then. It accepts NULL. */
-void controller_check_listeners(struct controller *c,
-                                const char *(*problem_of)(void *ctx, const char *id), void *ctx);
+/* Tells objects why their listeners or ACME fail. Call it now and then. It accepts NULL. */
+void controller_check_problems(struct controller *c,
+                               const char *(*problem_of)(void *ctx, const char *id), void *ctx);
 /* Returns whether the objects cannot be watched at present. It accepts NULL. */
 bool controller_is_failing(const struct controller *c);
 /* Accepts NULL. The controller frees itself while the loop runs on. */

@@ -57,7 +57,7 @@ static const char *listener_serve(struct task *t, const struct json *listener, c
 {
     const char *protocol = tree_text(listener, "protocol");
     const char *unopened =
-        graph_first(graph_read(t->graph, UNOPENED, listener_id(t, local, protocol)));
+        graph_first(graph_read(t->graph, FAILING, listener_id(t, local, protocol)));
 
     /* This is no condition, since the vulcands of other machines may disagree. */
     if (unopened)
@@ -69,7 +69,11 @@ static const char *listener_serve(struct task *t, const struct json *listener, c
             M("ClientAuth.CA", ca_bundle(t, tree_at(listener, "tls.ca"))));
         const char *problem =
             host_put(t, tree_text(listener, "hostname"), local, tree_string(secret), settings);
+        const char *acme =
+            host_acme_problem(t, tree_text(listener, "hostname"), local, tree_string(secret));
 
+        if (acme)
+            status_warn(t, "CertificateFailed", acme);
         if (problem)
             return problem;
     }

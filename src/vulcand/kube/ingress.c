@@ -29,11 +29,14 @@ void tls_claims_rule(struct task *t)
 {
     const struct json *claim = task_get(t, TLS_CLAIMS, t->key);
     const char *secret = tree_text(claim, "secret"), *problem = NULL;
+    const char *local = FORMAT(t->a, ":%u", t->conf->https_port), *acme = NULL;
 
-    if (!tree_at(claim, "unusable"))
-        problem =
-            host_put(t, t->key, FORMAT(t->a, ":%u", t->conf->https_port), secret, json_obj(t->a));
-    task_add(t, TLS_SECRET, t->key, OBJECT(t->a, M("secret", secret), M("problem", problem)));
+    if (!tree_at(claim, "unusable")) {
+        problem = host_put(t, t->key, local, secret, json_obj(t->a));
+        acme = host_acme_problem(t, t->key, local, secret);
+    }
+    task_add(t, TLS_SECRET, t->key,
+             OBJECT(t->a, M("secret", secret), M("problem", problem), M("acme", acme)));
 }
 
 static void claim_host(struct task *t, const char *host, const char *secret, bool is_usable)
@@ -47,6 +50,8 @@ static void claim_host(struct task *t, const char *host, const char *secret, boo
     if (tree_at(used, "problem"))
         status_warn(t, "InvalidCertificate",
                     FORMAT(t->a, "%s: %s", host, tree_text(used, "problem")));
+    else if (tree_at(used, "acme"))
+        status_warn(t, "CertificateFailed", tree_text(used, "acme"));
     else if (is_usable && *secret && !tree_is(used, "secret", secret))
         status_warn(t, "Conflict",
                     FORMAT(t->a, "the host '%s' has the certificate of an older Ingress", host));

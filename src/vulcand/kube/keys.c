@@ -68,6 +68,16 @@ const char *host_put(struct task *t, const char *name, const char *local, const 
                    OBJECT(t->a, M("Settings", settings)));
 }
 
+const char *host_acme_problem(struct task *t, const char *name, const char *local,
+                              const char *secret)
+{
+    const char *why =
+        *secret ? NULL
+                : graph_first(graph_read(t->graph, FAILING, host_id(t, name, local, secret)));
+
+    return why ? FORMAT(t->a, "ACME fails for %s: %s", name, why) : NULL;
+}
+
 static int64_t host_rank(const char *host)
 {
     return *host && *host != '*' ? EXACT_HOST_RANK : (int64_t)strlen(host);

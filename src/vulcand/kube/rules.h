@@ -35,13 +35,13 @@ enum node_type {
     POLICIES,  /* its BackendTLSPolicies */
     ANCESTORS, /* the Gateways that those apply to */
 
-    VALID_PAIR,    /* by the hash of a Secret: whether its key pair has been found valid */
-    GRANTED,       /* by both ends of a reference: whether it is permitted */
-    ALL_PARENTS,   /* our Gateways and ListenerSets, each as it would be alone */
-    PARENT,        /* by "KIND/NAMESPACE/NAME": one of them, as it is beside the others */
-    UNSERVED,      /* by the same: the listeners whose keys the model has refused */
-    ATTACHED,      /* by that and a listener's name: the routes */
-    UNOPENED,      /* by a listener's id: why this machine has not opened its socket */
+    VALID_PAIR,  /* by the hash of a Secret: whether its key pair has been found valid */
+    GRANTED,     /* by both ends of a reference: whether it is permitted */
+    ALL_PARENTS, /* our Gateways and ListenerSets, each as it would be alone */
+    PARENT,      /* by "KIND/NAMESPACE/NAME": one of them, as it is beside the others */
+    UNSERVED,    /* by the same: the listeners whose keys the model has refused */
+    ATTACHED,    /* by that and a listener's name: the routes */
+    FAILING,     /* by id: why a listener's socket is not open here, or why ACME fails for a host */
     DEFAULT_CLASS, /* whether Ingresses without a class are ours */
     TLS_CLAIMS,    /* by host: the Secrets that Ingresses name */
     TLS_SECRET,    /* by host: the one that is used */
@@ -140,6 +140,9 @@ const char *host_id(struct task *t, const char *name, const char *local, const c
  * address. settings has the host's other settings, and is changed. */
 const char *host_put(struct task *t, const char *name, const char *local, const char *secret,
                      struct json *settings);
+/* Returns why ACME fails for such a host, or NULL. */
+const char *host_acme_problem(struct task *t, const char *name, const char *local,
+                              const char *secret);
 /* A draft is a frontend without its route, and with the list "Middlewares" in running order. Among
  * the frontends of one object and rank, the lower index wins. */
 const char *frontend_put(struct task *t, size_t index, const char *route, const struct rank *rank,

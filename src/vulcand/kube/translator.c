@@ -50,11 +50,12 @@ struct translator {
     struct inputs *inputs;
     struct arena arena; /* The size of objects and task_is_spent bound it. */
     int64_t now_s;
-    struct map listeners; /* by id */
+    struct map watched; /* by id */
     bool needs_commit;
 };
 
-struct listener {
+/* A listener, or a host with AutoCert. Their ids never coincide. */
+struct watched {
     char *id;
     struct graph_value *problem; /* or NULL */
 };
@@ -83,40 +84,40 @@ static void run(void *ctx, uint8_t type, const char *name)
     arena_reset_wipe(t.a);
 }
 
-static void listener_set_problem(struct translator *tr, struct listener *l, const char *problem)
+static void watched_set_problem(struct translator *tr, struct watched *w, const char *problem)
 {
-    struct graph_value *old = l->problem;
+    struct graph_value *old = w->problem;
 
-    l->problem = problem ? graph_hold(tr->graph, UNOPENED, l->id, problem) : NULL;
+    w->problem = problem ? graph_hold(tr->graph, FAILING, w->id, problem) : NULL;
     if (old)
         graph_release(tr->graph, old);
 }
 
-static void listener_free(struct translator *tr, struct listener *l)
+static void watched_free(struct translator *tr, struct watched *w)
 {
-    listener_set_problem(tr, l, NULL);
-    free(l->id);
-    free(l);
+    watched_set_problem(tr, w, NULL);
+    free(w->id);
+    free(w);
 }
 
-static void listener_track(struct translator *tr, const char *id, bool exists)
+static void watched_track(struct translator *tr, const char *id, bool exists)
 {
-    struct listener *l = map_get(&tr->listeners, slice_str(id));
+    struct watched *w = map_get(&tr->watched, slice_str(id));
 
-    if (l && !exists)
-        listener_free(tr, map_remove(&tr->listeners, slice_str(id)));
-    if (l || !exists)
+    if (w && !exists)
+        watched_free(tr, map_remove(&tr->watched, slice_str(id)));
+    if (w || !exists)
         return;
-    l = xcalloc(1, sizeof *l);
-    l->id = xstrdup(id);
-    map_put(&tr->listeners, slice_str(l->id), l);
+    w = xcalloc(1, sizeof *w);
+    w->id = xstrdup(id);
+    map_put(&tr->watched, slice_str(w->id), w);
 }
 
-void translator_check_listeners(struct translator *tr,
-                                const char *(*problem_of)(void *ctx, const char *id), void *ctx)
+void translator_check_problems(struct translator *tr,
+                               const char *(*problem_of)(void *ctx, const char *id), void *ctx)
 {
-    map_for_each (it, &tr->listeners)
-        listener_set_problem(tr, it->value, problem_of(ctx, (const char *)it->key.p));
+    map_for_each (it, &tr->watched)
+        watched_set_problem(tr, it->value, problem_of(ctx, (const char *)it->key.p));
 }
 
 static void output(void *ctx, uint8_t type, const char *name, const char *value)
@@ -132,7 +133,13 @@ static void output(void *ctx, uint8_t type, const char *name, const char *value)
         return;
     }
     if (text_starts(name, "listeners/"))
-        listener_track(tr, name + strlen("listeners/"), value != NULL);
+        watched_track(tr, name + strlen("listeners/"), value != NULL);
+    if (text_starts(name, "hosts/")) {
+        const char *rest = name + strlen("hosts/");
+        cleanup_free char *id = xasprintf("%.*s", (int)strcspn(rest, "/"), rest);
+
+        watched_track(tr, id, value && strstr(value, "\"AutoCert\""));
+    }
     tr->conf.on_key(tr->conf.ctx, name, value);
     tr->needs_commit = true;
 }
@@ -153,9 +160,9 @@ void translator_free(struct translator *tr)
 {
     if (!tr)
         return;
-    map_for_each (it, &tr->listeners)
-        listener_free(tr, it->value);
-    map_deinit(&tr->listeners);
+    map_for_each (it, &tr->watched)
+        watched_free(tr, it->value);
+    map_deinit(&tr->watched);
     inputs_free(tr->inputs);
     graph_free(tr->graph);
     arena_deinit(&tr->arena);

@@ -47,9 +47,9 @@ void translator_free(struct translator *tr);
 struct kube_collection translator_collection(struct translator *tr, size_t index);
 /* Returns whether all that Ingresses need, and Gateways if asked, is listed or found absent. */
 bool translator_is_listed(const struct translator *tr, bool with_gateways);
-/* Asks for each of its listeners why it is not open, or NULL. The next steps report that. */
-void translator_check_listeners(struct translator *tr,
-                                const char *(*problem_of)(void *ctx, const char *id), void *ctx);
+/* Asks why each listener or host with AutoCert fails, or NULL. The next steps report that. */
+void translator_check_problems(struct translator *tr,
+                               const char *(*problem_of)(void *ctx, const char *id), void *ctx);
 /* Translates about one object, or else calls back with one batch. Returns whether more is to do.
  * Call it only once translator_is_listed is true. now_s counts from 1970. */
 bool translator_step(struct translator *tr, int64_t now_s);

@@ -367,6 +367,19 @@ const char *proxy_listener_problem(struct proxy *p, const char *id)
     return NULL;
 }
 
+/* All vulcands share the listeners, so one may well be meant for another machine's address. */
+char *proxy_listeners_warning(struct proxy *p)
+{
+    list_for_each (it, &p->listeners) {
+        const struct listener *l = container_of(it, struct listener, link);
+
+        if (l->logged_error && l->logged_error != -EADDRNOTAVAIL)
+            return xasprintf("the listener %s cannot open %s: %s", l->id, l->address,
+                             err_text(l->logged_error));
+    }
+    return NULL;
+}
+
 void proxy_set_listener(struct proxy *p, const char *id, const struct model_listener *config)
 {
     struct listener *l = NULL;

@@ -43,6 +43,8 @@ void proxy_free(struct proxy *p);
 void proxy_set_listener(struct proxy *p, const char *id, const struct model_listener *config);
 /* Returns why the listener cannot listen, or NULL if it does or has not tried yet. */
 const char *proxy_listener_problem(struct proxy *p, const char *id);
+/* Returns a text for free() about a port that cannot be opened, or NULL. */
+char *proxy_listeners_warning(struct proxy *p);
 /* Closes the idle connections to an upstream that routing has retired. */
 void proxy_retire_upstream(struct upstream *u);
 

@@ -1,0 +1,142 @@
+/* report: the state of each wanted name. It comes from the records, so all vulcands agree. */
+#include "base/json_write.h"
+#include "base/metrics.h"
+#include "base/rfc3339.h"
+#include "vulcand/acme/internal.h"
+
+enum gauge { EXPIRY, FAILURES, RETRY, BLOCKED, GAUGES };
+
+static const struct metric gauges[GAUGES] = {
+    {"vulcand_acme_expiry_timestamp_seconds", "When a name's certificate expires; 0 without one."},
+    {"vulcand_acme_failures", "Failures of a name or its account since the last success."},
+    {"vulcand_acme_retry_timestamp_seconds", "When a name that has failed is tried again."},
+    {"vulcand_acme_blocked",
+     "Whether this vulcand lacks a setting, key or right that a name needs."},
+};
+
+static int64_t measure(const struct name *name, enum gauge gauge)
+{
+    const struct entry *account = &name->ca->account,
+                       *own = map_get(&name->ca->entries, slice_str(name->text));
+    const int64_t n_failures =
+        own->record.n_failures + own->record.n_outages + account->record.n_outages;
+    const int64_t values[GAUGES] = {
+        [EXPIRY] = own->record.expires_s,
+        [FAILURES] = n_failures,
+        [RETRY] = n_failures ? MAX(own->record.due_s, account->record.due_s) : 0,
+        [BLOCKED] = name->obstacle || own->is_unreadable || own->trouble ||
+                    account->is_unreadable || account->trouble,
+    };
+
+    return values[gauge];
+}
+
+int acme_metrics_write(const struct acme *acme, struct buf *out)
+{
+    for (enum gauge gauge = 0; gauge < GAUGES; gauge++) {
+        size_t n = 0;
+
+        map_for_each (it, &acme->names) {
+            const struct name *name = it->value;
+            const int64_t value = name->ca ? measure(name, gauge) : 0;
+            const struct metric row = {gauges[gauge].name,
+                                       gauges[gauge].help,
+                                       METRIC_GAUGE,
+                                       METRIC_I64(&value),
+                                       {{"name", name->text}}};
+
+            /* A name that is well takes one row. */
+            if (name->ca && (value || gauge == EXPIRY) &&
+                metrics_render_more(&row, n++ == 0, out) < 0)
+                return -ENOBUFS;
+        }
+    }
+    return 0;
+}
+
+static const char *entry_problem(const struct entry *entry)
+{
+    return entry->is_unreadable ? "a stored record cannot be read or unsealed; the log says which"
+                                : entry->trouble ?: entry->record.error;
+}
+
+const char *name_problem(const struct name *name)
+{
+    return name->obstacle ?: entry_problem(&name->ca->account) ?: entry_problem(map_get(&name->ca->entries, slice_str(name->text)));
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp((*(const struct name *const *)a)->text, (*(const struct name *const *)b)->text);
+}
+
+static void write_text(struct json_writer *w, const char *key, const char *text)
+{
+    json_write_key(w, slice_str(key));
+    json_write_str(w, slice_str(text));
+}
+
+static void write_time(struct json_writer *w, const char *key, int64_t time_s)
+{
+    char text[RFC3339_CHARS];
+
+    rfc3339_write_seconds(time_s, text);
+    write_text(w, key, time_s ? text : "");
+}
+
+int acme_list_write(const struct acme *acme, struct buf *out)
+{
+    cleanup_free const struct name **names = xcalloc(map_count(&acme->names) + 1, sizeof *names);
+    struct json_writer w;
+    size_t n = 0;
+
+    map_for_each (it, &acme->names)
+        if (((const struct name *)it->value)->ca)
+            names[n++] = it->value;
+    qsort(names, n, sizeof *names, compare_names);
+    json_write_init(&w, out, 0);
+    json_write_object(&w);
+    json_write_key(&w, SLICE_LIT("Names"));
+    json_write_array(&w);
+    for (size_t i = 0; i < n; i++) {
+        json_write_object(&w);
+        write_text(&w, "Name", names[i]->text);
+        write_time(&w, "Expiry", measure(names[i], EXPIRY));
+        write_time(&w, "Retry", measure(names[i], RETRY));
+        write_text(&w, "Error", name_problem(names[i]) ?: "");
+        json_write_object_end(&w);
+    }
+    json_write_array_end(&w);
+    json_write_object_end(&w);
+    return json_write_finish(&w);
+}
+
+/* One failure is normal, as when port 80 is closed. A name from Kubernetes that never had a
+ * certificate is its tenant's problem, who gets an Event, unless the cause is common to all. */
+static bool needs_operator(const struct acme *acme, const struct name *name)
+{
+    if (measure(name, BLOCKED))
+        return name->is_stored || name->obstacle == acme->obstacle;
+    return measure(name, FAILURES) > 1 &&
+           (name->is_stored || name->served || name->ca->account.record.error);
+}
+
+/* All vulcands name the same, so that a fleet's status shows one problem. */
+char *acme_warning(const struct acme *acme)
+{
+    const struct name *first = NULL;
+    size_t n = 0;
+
+    map_for_each (it, &acme->names) {
+        const struct name *name = it->value;
+
+        if (!name->ca || !needs_operator(acme, name))
+            continue;
+        first = first && strcmp(first->text, name->text) < 0 ? first : name;
+        n++;
+    }
+    /* The reason is left out: it differs at each attempt, and each change calls a webhook. */
+    if (n > 1)
+        return xasprintf("ACME fails for %s and %zu more", first->text, n - 1);
+    return first ? xasprintf("ACME fails for %s", first->text) : NULL;
+}

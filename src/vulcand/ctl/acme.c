@@ -1,0 +1,40 @@
+/* acme: the names that get their certificates by ACME. */
+#include "base/percent.h"
+#include "base/utf8.h"
+#include "vulcand/ctl/ctl.h"
+
+int run_acme_ls(struct ctl *c)
+{
+    static const char *const heads[] = {"Name", "Expiry", "Retry", "Error", NULL};
+    struct json *cells = json_arr(&c->arena), *response;
+    const int r = ctl_request(c, "GET", "acme", SLICE_EMPTY, &response);
+
+    if (r < 0)
+        return r;
+    json_each (name, json_get(response, "Names"))
+        for (const char *const *head = heads; *head; head++) {
+            const struct slice value = json_get_str(name, *head);
+            cleanup_free char *text = value.n ? xasprintf("%.*s", SLICE_ARG(value)) : xstrdup("-");
+
+            /* A CA's error may quote whatever the name's server has sent to it. */
+            utf8_tame(text, strlen(text), false);
+            json_add(cells, json_fmt(&c->arena, "%s", text));
+        }
+    print_table("ACME", heads, cells);
+    return 0;
+}
+
+int run_acme_retry(struct ctl *c)
+{
+    cleanup_buf struct buf form = {.max = SIZE_MAX};
+    struct json *response;
+
+    buf_append_str(&form, "name=");
+    percent_encode_query(&form, slice_str(flag_text(c, "name")));
+    const int r = ctl_request(c, "PUT", "acme/retry", buf_slice(&form), &response);
+
+    if (r == 0)
+        print_ok("names to try again: %" PRId64 "; 'vctl acme ls' shows the outcome",
+                 json_get_i64(response, "Retried", 0));
+    return r;
+}
