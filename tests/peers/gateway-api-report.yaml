@@ -1,7 +1,8 @@
-# The report of Gateway API's conformance suite, without its contact and URL. vulcand ran alone, with -engine memng,
-# against Kubernetes 1.34.3 on two nodes with rkt cri. The suite's images were built locally.
+# The report of Gateway API's conformance suite, without its contact and URL. vulcand ran in a pod, with -engine memng,
+# -kubeAPI in-cluster and -gatewayAddresses, against Kubernetes 1.34.3 on one node with rkt cri. The echo images were built
+# locally, and a minimal DNS responder stood in for CoreDNS.
 apiVersion: gateway.networking.k8s.io/v1
-date: "2027-01-02T01:29:06Z"
+date: "2027-01-02T03:50:24Z"
 gatewayAPIChannel: experimental
 gatewayAPIVersion: v1.6.1
 implementation:
