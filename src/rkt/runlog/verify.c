@@ -113,8 +113,13 @@ static int check_pcr(const struct verifier *v, const struct runlog_entry *entry,
 {
     if (!entry->has_tpm)
         return note(v, v->line, "was written without the TPM");
+    /* This is no fault even with exclusive_pcr, because systemd may extend it during the boot. */
     if (!v->pcr.line || entry->boot > v->pcr.boot)
-        return 0;
+        return same(entry->pcr, (uint8_t[SHA256_BYTES]){0})
+                   ? 0
+                   : note(v, v->line,
+                          "is the first of its boot, but PCR 15 was not zero: another program "
+                          "extended it, or an earlier start was removed");
     if (entry->boot < v->pcr.boot)
         return err_say(e, ERR_NOT_TRUSTED,
                        "line %" PRIu64 " has an earlier boot than line %" PRIu64
