@@ -4,6 +4,8 @@
 /* The TCG's Provisioning Guidance and EK Credential Profile reserve these for the RSA 2048 EK. */
 #define EK_HANDLE            0x81010001
 #define EK_CERTIFICATE_INDEX 0x01c00002
+#define EK_CHAIN_FIRST_INDEX 0x01c00100
+#define EK_CHAIN_LAST_INDEX  0x01c001ff
 
 #define NV_READ_MAX 512 /* Chips return between 512 and 2048 bytes for one command. */
 #define QUOTE_TRIES 8   /* A try fails only if a PCR is extended during it. */
@@ -36,6 +38,15 @@ static int derive(struct tpm_handle *key, enum tpm_key_use use, struct tpm_publi
                     e);
 }
 
+/* A TPM that is full or has an owner's password refuses, which only costs time at the next use. */
+static int store_ek(const struct tpm_handle *ek, struct err *e)
+{
+    const TSS2_RC rc = esys.EvictControl(ek->tpm->context, ESYS_TR_RH_OWNER, ek->tr,
+                                         ONE_SESSION(ESYS_TR_PASSWORD), EK_HANDLE, &(ESYS_TR){0});
+
+    return rc && ek->tpm->tcti.failure ? tpm_fail(ek->tpm, rc, "store the endorsement key", e) : 0;
+}
+
 /* A chip takes many seconds to derive an RSA key, so a persistent copy is preferred. `derived` is
  * set only if there is none. */
 static int load_ek(struct tpm_handle *derived, ESYS_TR *ret_tr, struct tpm_public *ret,
@@ -54,7 +65,7 @@ static int load_ek(struct tpm_handle *derived, ESYS_TR *ret_tr, struct tpm_publi
         return 0;
     const int r = derive(derived, TPM_KEY_EK, ret, e);
     *ret_tr = derived->tr;
-    return r;
+    return r < 0 || kept ? r : store_ek(derived, e);
 }
 
 int tpm_ak_load(struct tpm_handle *ak, struct err *e)
@@ -129,6 +140,29 @@ int tpm_ek_certificate(struct tpm *t, struct arena *a, struct slice *ret, struct
     if (n > 4 && der[0] == 0x30 && der[1] == 0x82)
         n = MIN(n, (size_t)4 + (get_be32(der) & 0xffff));
     *ret = slice_of(der, n);
+    return 0;
+}
+
+/* A certificate may go on in the next index. */
+int tpm_ek_chain(struct tpm *t, struct arena *a, struct slice *ret, struct err *e)
+{
+    uint8_t *chain = arena_alloc(a, TPM_EK_CHAIN_MAX);
+
+    *ret = slice_of(chain, 0);
+    if (!chain)
+        return err_set(e, -ENOMEM, "read the EK's chain");
+    for (uint32_t index = EK_CHAIN_FIRST_INDEX; index <= EK_CHAIN_LAST_INDEX; index++) {
+        struct tpm_index nv;
+        int r = tpm_index_open(t, index, &nv, e);
+        if (r < 0 || !(nv.area.attributes & TPMA_NV_WRITTEN) ||
+            !(nv.area.attributes & (TPMA_NV_AUTHREAD | TPMA_NV_OWNERREAD)) ||
+            nv.area.dataSize > TPM_EK_CHAIN_MAX - ret->n)
+            return r == -ENOENT ? 0 : r;
+        r = tpm_index_read(t, &nv, chain + ret->n, e);
+        if (r < 0)
+            return r == ERR_CONFIG ? 0 : r;
+        ret->n += nv.area.dataSize;
+    }
     return 0;
 }
 

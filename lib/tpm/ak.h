@@ -3,7 +3,7 @@
  *
  * The endorsement key (EK) and the attestation key (AK) are primary keys of the endorsement
  * hierarchy. The TPM derives them from their templates (public.h), so every program gets the same
- * ones without a file. No function leaves an object or a session in the TPM.
+ * ones without a file. No function leaves a transient object or a session in the TPM.
  *
  * All functions block, and return 0 or an error of device.h. Slices are returned in the arena.
  */
@@ -13,11 +13,17 @@
 #include "tpm/attest.h"
 #include "tpm/device.h"
 
-/* A chip that has not stored its EK derives it here and in tpm_activate_credential, which can take
- * much longer than TPM_TIMEOUT_MS. */
+/* Intel's three certificates take about 2 KiB, and a request has to hold them in hexadecimal. */
+#define TPM_EK_CHAIN_MAX 6144
+
+/* A chip that has not stored its EK derives it here or in tpm_activate_credential, which can take
+ * much longer than TPM_TIMEOUT_MS. Both then store it, if its handle is free and the TPM agrees. */
 int tpm_ek_public(struct tpm *t, struct tpm_public *ret, struct err *e);
 /* Reads the EK's certificate in DER. The slice is empty if the TPM says that it has none. */
 int tpm_ek_certificate(struct tpm *t, struct arena *a, struct slice *ret, struct err *e);
+/* Reads the certificates of that one's issuers, in DER and one after the other, as far as they need
+ * no password and fit TPM_EK_CHAIN_MAX. Most TPMs have none. */
+int tpm_ek_chain(struct tpm *t, struct arena *a, struct slice *ret, struct err *e);
 int tpm_ak_public(struct tpm *t, struct tpm_public *ret, struct err *e);
 
 /* Has the AK sign the PCRs of the mask and a nonce of up to TPM_NONCE_MAX bytes (TPM 2.0 Library

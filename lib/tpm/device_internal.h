@@ -13,7 +13,7 @@
 
 /* clang-format off */
 #define ESYS_FUNCTIONS(X) \
-    X(Initialize) X(Finalize) X(FlushContext) X(GetCapability) \
+    X(Initialize) X(Finalize) X(FlushContext) X(EvictControl) X(GetCapability) \
     X(TR_FromTPMPublic) X(TR_Close) X(TR_GetName) X(TRSess_SetAttributes) \
     X(ReadClock) X(PCR_Read) X(PCR_Extend) X(Quote) X(ActivateCredential) \
     X(CreatePrimary) X(Create) X(Load) X(LoadExternal) X(ReadPublic) X(Unseal) \

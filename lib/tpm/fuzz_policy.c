@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (tpm_policy_read_unverified(&a, slice_of(data, size), &policy, &e) < 0 ||
         tpm_policy_write(&a, &policy, &text, &e) < 0)
         return 0;
-    assert(tpm_policy_match(&policy, &(struct tpm_pcrs){0}, 0, &release, &e) < 0);
+    assert(tpm_policy_match(&policy, NULL, &(struct tpm_pcrs){0}, 0, &release, &e) < 0);
     assert(tpm_policy_read_unverified(&a, text, &policy, &e) == 0);
     assert(tpm_policy_write(&a, &policy, &again, &e) == 0 && slice_eq(text, again));
     return 0;

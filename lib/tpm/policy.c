@@ -26,8 +26,25 @@ static void write_digest(struct json_writer *w, const uint8_t digest[SHA256_BYTE
     json_write_str(w, slice_of(hex, sizeof hex));
 }
 
-static void write_release(struct json_writer *w, const struct tpm_release *release)
+static void write_private_line(struct json_writer *w, const struct tpm_release *release)
 {
+    char owner[2 * TPM_OWNER_BYTES + 1] = "", commands[2 * SHA256_BYTES + 1] = "",
+                                     files[sizeof commands] = "",
+                                     line[sizeof owner + 2 * sizeof commands];
+
+    assert((release->pcrs.mask & TPM_GRUB_PCRS) == TPM_GRUB_PCRS);
+    hex_encode(release->owner, TPM_OWNER_BYTES, owner);
+    hex_encode(release->pcrs.value[TPM_PCR_GRUB_COMMANDS], SHA256_BYTES, commands);
+    hex_encode(release->pcrs.value[TPM_PCR_GRUB_FILES], SHA256_BYTES, files);
+    snprintf(line, sizeof line, "%s %s %s", owner, commands, files);
+    json_write_str(w, slice_str(line));
+}
+
+/* Writes the first of `left` entries and those of its group that follow, and returns how many. */
+static size_t write_release(struct json_writer *w, const struct tpm_release *release, size_t left)
+{
+    const uint32_t mask = release->pcrs.mask & ~(release->is_private ? TPM_GRUB_PCRS : 0);
+    size_t n = 0;
     char text[RFC3339_CHARS];
 
     json_write_object(w);
@@ -38,11 +55,13 @@ static void write_release(struct json_writer *w, const struct tpm_release *relea
     json_write_object(member(w, "pcrs"));
     for (unsigned pcr = 0; pcr < TPM_PCR_COUNT; pcr++) {
         snprintf(text, sizeof text, "%u", pcr);
-        if (release->pcrs.mask >> pcr & 1)
+        if (mask >> pcr & 1)
             write_digest(member(w, text), release->pcrs.value[pcr]);
     }
     json_write_object_end(w);
-    json_write_array(member(w, "events"));
+    json_write_array(member(w, release->is_private ? "machines" : "events"));
+    while (n < left && tpm_release_same_group(release, &release[n]))
+        write_private_line(w, &release[n++]);
     for (size_t i = 0; i < release->n_events; i++) {
         json_write_object(w);
         json_write_u64(member(w, "pcr"), release->events[i].pcr);
@@ -54,6 +73,7 @@ static void write_release(struct json_writer *w, const struct tpm_release *relea
     if (release->signature.n)
         json_write_base64(member(w, "signature"), release->signature);
     json_write_object_end(w);
+    return n ?: 1;
 }
 
 static int too_large(struct err *e)
@@ -87,8 +107,8 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
     }
     json_write_array_end(w);
     json_write_array(member(w, "releases"));
-    for (size_t i = 0; i < p->n_releases; i++)
-        write_release(w, &p->releases[i]);
+    for (size_t i = 0; i < p->n_releases;)
+        i += write_release(w, &p->releases[i], p->n_releases - i);
     json_write_array_end(w);
     if (signature.n)
         json_write_base64(member(w, "signature"), signature);
@@ -151,6 +171,8 @@ int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key
 
     for (size_t i = 0; r == 0 && i < p->n_releases; i++) {
         uint8_t digest[SHA256_BYTES];
+        if (p->releases[i].is_private)
+            continue;
         tpm_pcrs_policy_digest(&p->releases[i].pcrs, digest);
         r = sign(a, private_key, slice_of(digest, sizeof digest), &p->releases[i].signature, e);
     }

@@ -22,7 +22,7 @@
 #define TPM_POLICY_FILE     TPM_POLICY_DIR "/policy.json"
 #define TPM_POLICY_KEY_FILE TPM_POLICY_DIR "/policy-key.pem"
 
-/* A policy is one value in etcd. This holds 2000 machines and 30 releases of 100 events each. */
+/* A policy is one value in etcd. This holds 1,500 machines with two private entries each. */
 #define TPM_POLICY_MAX ((size_t)1024 * 1024)
 /* A parsed text takes at most 50 times its size. */
 #define TPM_POLICY_ARENA_MAX (64 * TPM_POLICY_MAX)
@@ -32,6 +32,13 @@
  * 23, and those between belong to a dynamic launch. */
 #define TPM_POLICY_PCRS      0x7bffu
 #define TPM_POLICY_PCRS_TEXT "0 to 9 and 11 to 14"
+
+/* GRUB's commands name the machine's own disk, and its files include a locally built initrd. */
+#define TPM_PCR_GRUB_COMMANDS 8
+#define TPM_PCR_GRUB_FILES    9
+#define TPM_GRUB_PCRS         (1U << TPM_PCR_GRUB_COMMANDS | 1U << TPM_PCR_GRUB_FILES)
+/* So much of an endorsement key's hash tells apart the TPMs that a policy accepts. */
+#define TPM_OWNER_BYTES 6
 
 /* One extension of a PCR. It explains a refusal, and never decides one. */
 struct tpm_measurement {
@@ -49,6 +56,10 @@ struct tpm_release {
     /* For TPM2_PolicyAuthorize with an empty policyRef: the signature with SHA-256 whose message is
      * the PolicyPCR digest of pcrs. It is ECDSA in DER, or RSASSA-PKCS1-v1_5. */
     struct slice signature;
+    /* A private entry holds only for the TPM whose hash begins with owner. It has TPM_GRUB_PCRS,
+     * and no events. Nor has it a signature, since every TPM would unseal for that. */
+    bool is_private;
+    uint8_t owner[TPM_OWNER_BYTES];
 };
 
 struct tpm_policy_machine {
@@ -77,25 +88,35 @@ int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tp
 /* The same without a look at the signatures, for editing a policy. */
 int tpm_policy_read_unverified(struct arena *a, struct slice text, struct tpm_policy *ret,
                                struct err *e);
-/* Signs each release and then the whole. Returns 0, ERR_MALFORMED for an unfit key, or ERR_LIMIT.
+/* Signs each release that is not private, and then the whole. Returns 0, ERR_MALFORMED for an unfit
+ * key, or ERR_LIMIT.
  */
 int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e);
 /* Gives the indented text of the file, followed by a NUL. Returns 0 or ERR_LIMIT. */
 int tpm_policy_write(struct arena *a, const struct tpm_policy *p, struct slice *ret, struct err *e);
 
 /* Checks that a certificate in DER is for that endorsement key, and that one of ek_cas has issued
- * it. Its dates do not count, because it cannot be renewed. Returns 0 or ERR_NOT_TRUSTED. */
-int tpm_policy_check_ek_cert(const struct tpm_policy *p, struct slice der,
+ * it, directly or through the CAs of tpm_ek_chain. Dates do not count, because nothing there can be
+ * renewed. Returns 0 or ERR_NOT_TRUSTED. */
+int tpm_policy_check_ek_cert(const struct tpm_policy *p, struct slice der, struct slice chain,
                              const uint8_t ek[SHA256_BYTES], struct err *e);
 /* Returns the entry for that endorsement key, or NULL. */
 struct tpm_policy_machine *tpm_policy_find_machine(const struct tpm_policy *p,
                                                    const uint8_t ek[SHA256_BYTES]);
 /* Finds the first release whose values are all among pcrs and which has not ended at now_s. Returns
  * 0, or ERR_PERMISSION_DENIED with the nearest release and its first PCR that differs. *ret is then
- * that nearest release, or NULL if the policy has none. */
-int tpm_policy_match(const struct tpm_policy *p, const struct tpm_pcrs *pcrs, int64_t now_s,
-                     const struct tpm_release **ret, struct err *e);
+ * that nearest release, or NULL if the policy has none. ek is as for tpm_release_holds_for. */
+int tpm_policy_match(const struct tpm_policy *p, const uint8_t *ek, const struct tpm_pcrs *pcrs,
+                     int64_t now_s, const struct tpm_release **ret, struct err *e);
 
+/* Whether the entry counts for the TPM with that hash. With NULL, no private entry does. */
+bool tpm_release_holds_for(const struct tpm_release *release, const uint8_t *ek);
+/* Whether both are private, and differ only in owner and TPM_GRUB_PCRS. Neighbours of that kind are
+ * written as one release, with a line for each. */
+bool tpm_release_same_group(const struct tpm_release *a, const struct tpm_release *b);
+/* Returns ERR_CONFIG with a warning if the release fixes neither the boot loader nor that Secure
+ * Boot is on, or else 0. Without events of PCR 7, it cannot tell whether that is on. */
+int tpm_release_check_loader(const struct tpm_release *release, struct err *e);
 /* Returns the registers of a release that tpm_pcrs_check_measured has to pass. PCR 4 fixes the boot
  * loader, so beside it 8, 9 and 11 may be zero, which only some loaders use. */
 uint32_t tpm_release_needed_pcrs(const struct tpm_release *release);

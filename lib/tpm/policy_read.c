@@ -6,6 +6,7 @@
 #include "base/rfc3339.h"
 #include "base/utf8.h"
 #include "crypto/x509/read.h"
+#include "tpm/reader.h"
 #include "wire/json/json.h"
 
 /* The first failure stays, and the values that are read after it mean nothing. */
@@ -148,14 +149,17 @@ static void read_pcrs(struct reader *r, const struct json *obj, struct tpm_pcrs 
     }
 }
 
-static void read_release(struct reader *r, const struct json *obj, void *ret)
+static void read_release(struct reader *r, const struct json *obj, struct tpm_release *release)
 {
-    static const struct field fields[] = {
-        {"name", JSON_STR},         {"not_after", JSON_STR, true}, {"pcrs", JSON_OBJ},
-        {"events", JSON_ARR, true}, {"signature", JSON_STR, true}, {NULL}};
+    static const struct field fields[] = {{"name", JSON_STR},
+                                          {"not_after", JSON_STR, true},
+                                          {"pcrs", JSON_OBJ},
+                                          {"events", JSON_ARR, true},
+                                          {"machines", JSON_ARR, true},
+                                          {"signature", JSON_STR, true},
+                                          {NULL}};
     const int64_t last_s = INT64_C(253402300799); /* The end of the year 9999. */
     const struct json *end = json_get(obj, "not_after");
-    struct tpm_release *release = ret;
 
     if (!has_fields(r, obj, fields))
         return;
@@ -169,6 +173,48 @@ static void read_release(struct reader *r, const struct json *obj, void *ret)
     release->events = read_list(r, json_get(obj, "events"), sizeof *release->events, read_event,
                                 &release->n_events);
     release->signature = read_base64(r, json_get(obj, "signature"));
+}
+
+static void read_private_line(struct reader *r, const struct json *line, struct tpm_release *entry)
+{
+    struct tpm_reader words = {line->kind == JSON_STR ? line->text : SLICE_EMPTY};
+    bool good = hex_decode(tpm_take(&words, 2 * sizeof entry->owner), entry->owner) == 0;
+
+    for (unsigned pcr = TPM_PCR_GRUB_COMMANDS; good && pcr <= TPM_PCR_GRUB_FILES; pcr++)
+        good = tpm_take_be(&words, 1) == ' ' &&
+               hex_decode(tpm_take(&words, (size_t)2 * SHA256_BYTES), entry->pcrs.value[pcr]) == 0;
+    if (!good || words.failed || words.rest.n)
+        expected(r, line, "the first 12 digits of a TPM, its PCR 8 and its PCR 9");
+    entry->is_private = true;
+    entry->pcrs.mask |= TPM_GRUB_PCRS;
+}
+
+/* A release with machines becomes a private entry for each of them. */
+static void read_releases(struct reader *r, const struct json *list, struct tpm_policy *p)
+{
+    size_t n = list->n;
+
+    json_each (obj, list) {
+        const struct json *lines = json_get(obj, "machines");
+        n += lines ? lines->n : 0;
+    }
+    p->releases = allocate(r, n * sizeof *p->releases);
+    json_each (obj, list) {
+        const struct json *lines = json_get(obj, "machines");
+        struct tpm_release shared = {0};
+        read_release(r, obj, &shared);
+        if (lines && (!lines->n || shared.pcrs.mask & TPM_GRUB_PCRS || shared.n_events ||
+                      shared.signature.n))
+            expected(r, lines, "one or more machines, and no PCR 8 or 9, events or signature");
+        if (r->result < 0 || !p->releases)
+            return;
+        if (!lines)
+            p->releases[p->n_releases++] = shared;
+        json_each (line, lines) {
+            p->releases[p->n_releases] = shared;
+            read_private_line(r, line, &p->releases[p->n_releases++]);
+        }
+    }
 }
 
 static void read_machine(struct reader *r, const struct json *obj, void *ret)
@@ -215,8 +261,7 @@ static void read_policy(struct reader *r, const struct json *obj, struct tpm_pol
     p->required = json_get_bool(obj, "required", true);
     p->ek_cas = read_list(r, json_get(obj, "ek_cas"), sizeof *p->ek_cas, read_ca, &p->n_ek_cas);
     p->machines = read_list(r, machines, sizeof *p->machines, read_machine, &p->n_machines);
-    p->releases =
-        read_list(r, json_get(obj, "releases"), sizeof *p->releases, read_release, &p->n_releases);
+    read_releases(r, json_get(obj, "releases"), p);
     p->signature = read_base64(r, json_get(obj, "signature"));
     const struct tpm_policy_machine *m = p->machines;
     for (const struct json *at = machines ? machines->first : NULL; at && r->result == 0;

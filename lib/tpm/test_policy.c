@@ -42,6 +42,7 @@ static void only_the_layout_may_change_after_signing(void **state)
         {"\"7\"", "\"16\"", ERR_MALFORMED},
         {"\"bb00", "\"aa00", ERR_MALFORMED},
         {"\"old\"", "\"old\\u0000er\"", ERR_MALFORMED},
+        {"\"events\": []", "\"machines\": []", ERR_MALFORMED},
         {"[]", "[\"AAAA\"]", ERR_MALFORMED},
     };
     cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256), *other = pkey_generate(PKEY_EC, 256);
@@ -78,11 +79,46 @@ static void a_release_matches_as_a_whole_until_its_end(void **state)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct tpm_release *found;
         struct err e = {0};
-        assert_int_equal(tpm_policy_match(&policy, &cases[i].pcrs, cases[i].now_s, &found, &e),
-                         cases[i].refusal ? ERR_PERMISSION_DENIED : 0);
+        assert_int_equal(
+            tpm_policy_match(&policy, NULL, &cases[i].pcrs, cases[i].now_s, &found, &e),
+            cases[i].refusal ? ERR_PERMISSION_DENIED : 0);
         assert_string_equal(found->name, cases[i].release);
         assert_non_null(strstr(e.msg, cases[i].refusal ?: ""));
     }
+}
+
+static void a_private_entry_holds_for_one_tpm_and_unseals_nothing(void **state)
+{
+    struct tpm_release entries[] = {
+        {"k", 0, {0x310, {[4] = {1}, [8] = {1}, [9] = {2}}}, .is_private = true, {0xaa}},
+        {"k", 0, {0x310, {[4] = {1}, [8] = {3}, [9] = {4}}}, .is_private = true, {0xbb}},
+        {"k", 0, {0x310, {[4] = {2}, [8] = {3}, [9] = {4}}}, .is_private = true, {0xcc}},
+        {"k", 9, {0x310, {[4] = {2}, [8] = {5}, [9] = {4}}}, .is_private = true, {0xdd}},
+    };
+    struct tpm_policy p = {.releases = entries, .n_releases = ARRAY_LEN(entries)}, again;
+    cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
+    const struct tpm_release *found;
+    struct slice text;
+    struct err e = {0};
+
+    assert_int_equal(tpm_policy_sign(&arena, &p, key, &e), 0);
+    assert_int_equal(tpm_policy_write(&arena, &p, &text, &e), 0);
+    assert_int_equal(tpm_policy_read(&arena, text, key, &again, &e), 0);
+    assert_int_equal(again.n_releases, p.n_releases);
+    for (size_t i = 0; i < p.n_releases; i++) {
+        assert_int_equal(again.releases[i].signature.n, 0);
+        assert_int_equal(again.releases[i].not_after_s, entries[i].not_after_s);
+        assert_true(tpm_policy_match(&again, NULL, &entries[i].pcrs, 0, &found, &e) < 0);
+        for (size_t k = 0; k < p.n_releases; k++)
+            assert_int_equal(
+                tpm_policy_match(&again, entries[k].owner, &entries[i].pcrs, 0, &found, &e),
+                i == k ? 0 : ERR_PERMISSION_DENIED);
+    }
+    char *changed = arena_dup(&arena, text.p, text.n), *line = strstr(changed, "bb0000000000 03");
+    line[0] = 'a';
+    assert_int_equal(tpm_policy_read(&arena, slice_str(changed), key, &again, &e), ERR_NOT_TRUSTED);
+    line[12] = '0';
+    assert_int_equal(tpm_policy_read(&arena, slice_str(changed), key, &again, &e), ERR_MALFORMED);
 }
 
 static void a_key_needs_the_usual_exponent(void **state)
@@ -107,6 +143,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_layout_may_change_after_signing),
         cmocka_unit_test(a_release_matches_as_a_whole_until_its_end),
+        cmocka_unit_test(a_private_entry_holds_for_one_tpm_and_unseals_nothing),
         cmocka_unit_test(a_key_needs_the_usual_exponent),
     };
 

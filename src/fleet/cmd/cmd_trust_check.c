@@ -114,7 +114,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         policy_file_review(f, &policy);
     if (r != 0 || print_verdict(&policy, &claim))
         return r;
-    if (tpm_policy_match(&policy, &claim.pcrs, fleet_now_s(), &nearest, e) < 0 && nearest)
+    if (tpm_policy_match(&policy, claim.ek_hash, &claim.pcrs, fleet_now_s(), &nearest, e) < 0 &&
+        nearest)
         r = explain(f, nearest, &claim.pcrs, &log, e);
     return r ?: 1;
 }

@@ -23,7 +23,8 @@ int claim_read(struct arena *a, const struct json *obj, struct claim *ret, struc
     *ret = (struct claim){text_member_bytes(a, obj, "ek"),
                           text_member_bytes(a, obj, "ak"),
                           text_member_bytes(a, obj, "ek_cert"),
-                          {TPM_POLICY_PCRS}};
+                          {TPM_POLICY_PCRS},
+                          .ek_chain = text_member_bytes(a, obj, "ek_chain")};
     if (values.n != PCR_BYTES)
         return err_say(e, ERR_USAGE, "expected the values of the PCRs " TPM_POLICY_PCRS_TEXT);
     for (unsigned pcr = 0; pcr < TPM_PCR_COUNT; pcr++)
@@ -44,7 +45,8 @@ struct json *claim_json(struct arena *a, const struct claim *c)
             values =
                 text_join(a, values, "", text_hex(a, slice_of(c->pcrs.value[pcr], SHA256_BYTES)));
     return text_object(a, "ek", text_hex(a, c->ek), "ak", text_hex(a, c->ak), "ek_cert",
-                       text_hex(a, c->ek_cert), "pcrs", values, NULL);
+                       text_hex(a, c->ek_cert), "ek_chain", text_hex(a, c->ek_chain), "pcrs",
+                       values, NULL);
 }
 
 struct ticket {
@@ -139,7 +141,7 @@ static int check_ek(const struct tpm_policy *p, const struct applicant *who, enu
     if (role == ROLE_SERVER || !who->invited || p->n_ek_cas == 0)
         return err_say(e, ERR_PERMISSION_DENIED, "the policy does not list the TPM %s for a %s",
                        c->ek_text, role_names[role]);
-    if (tpm_policy_check_ek_cert(p, c->ek_cert, c->ek_hash, e) < 0)
+    if (tpm_policy_check_ek_cert(p, c->ek_cert, c->ek_chain, c->ek_hash, e) < 0)
         return err_say(e, ERR_PERMISSION_DENIED, "the policy does not list the TPM %s, and %s",
                        c->ek_text, e->msg);
     return 0;
@@ -176,7 +178,7 @@ int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
     r = r ?: roster_check_tpm(roster, m, c->ek_text, e);
     if (r < 0)
         return r;
-    if (tpm_policy_match(p, &c->pcrs, who->now_s, &release, e) < 0)
+    if (tpm_policy_match(p, c->ek_hash, &c->pcrs, who->now_s, &release, e) < 0)
         return ERR_PERMISSION_DENIED;
     m->tpm =
         (struct machine_tpm){c->ek_text, release->name, m->tpm.since_s ?: who->now_s, who->now_s};

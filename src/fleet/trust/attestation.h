@@ -26,7 +26,8 @@ struct claim {
     struct slice ek_cert; /* DER, or empty. */
     struct tpm_pcrs pcrs; /* Always those of TPM_POLICY_PCRS. */
     uint8_t ek_hash[SHA256_BYTES];
-    const char *ek_text; /* The same in hexadecimal. */
+    const char *ek_text;   /* The same in hexadecimal. */
+    struct slice ek_chain; /* As tpm_ek_chain gives it. */
 };
 
 /* Sets ek_hash and ek_text from ek. Both return 0 or ERR_USAGE. */

@@ -40,6 +40,7 @@ int prover_claim(struct fleet *f, const char *path, struct claim *ret, struct er
     int r = read_pcrs(path, &ret->pcrs, e) ?: open_tpm(path, EK_TIMEOUT_MS, &tpm, e);
     r = r ?: tpm_ek_public(tpm, &ek, e) ?: tpm_ak_public(tpm, &ak, e);
     r = r ?: tpm_ek_certificate(tpm, &f->a, &ret->ek_cert, e);
+    r = r ?: tpm_ek_chain(tpm, &f->a, &ret->ek_chain, e);
     ret->ek = slice_of(arena_dup(&f->a, ek.p, ek.n), ek.n);
     ret->ak = slice_of(arena_dup(&f->a, ak.p, ak.n), ak.n);
     r = r ?: claim_identify(&f->a, ret, e);

@@ -52,7 +52,7 @@ static bool fits(const struct tpm_policy *p, const char *model, const char *name
 {
     const struct tpm_release booted = boot(model, name, TPM_POLICY_PCRS), *entry;
 
-    return tpm_policy_match(p, &booted.pcrs, 0, &entry, &(struct err){0}) == 0;
+    return tpm_policy_match(p, NULL, &booted.pcrs, 0, &entry, &(struct err){0}) == 0;
 }
 
 static bool covers(const struct tpm_policy *p, const char *name,

@@ -114,7 +114,7 @@ static int find_release(struct machine *m, const struct tpm_seal_conf *c, struct
         return r;
     r = tpm_policy_read(&m->arena, buf_slice(&text), m->state.authority, &m->policy, e);
     if (r == 0)
-        r = tpm_policy_match(&m->policy, &m->pcrs, now_s, &release, e);
+        r = tpm_policy_match(&m->policy, NULL, &m->pcrs, now_s, &release, e);
     if (r != 0)
         return err_wrap(e, r, "policy '%s'", c->policy);
     m->state.pcrs = release->pcrs;
