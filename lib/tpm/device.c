@@ -98,6 +98,8 @@ static int explain_errno(int error, unsigned timeout_ms, struct err *e)
     switch (error) {
     case -ETIMEDOUT:
         return err_say(e, ERR_DEADLINE, "it did not respond within %g s", timeout_ms / 1000.0);
+    case -ETIME:
+        return err_say(e, ERR_DEADLINE, "it did not respond within the kernel's time limit");
     case -ENOENT:
         return err_say(e, ERR_UNAVAILABLE,
                        "it does not exist; check the path, that the firmware has a TPM 2.0 "
@@ -108,6 +110,13 @@ static int explain_errno(int error, unsigned timeout_ms, struct err *e)
         return err_say(e, ERR_UNAVAILABLE,
                        "permission denied; a user needs the group tss, and a service needs "
                        "DeviceAllow=, which vault gets from the drop-in vault-tpm.conf");
+    case -ECONNREFUSED:
+    case -ECONNRESET:
+    case -EPIPE:
+    case -ENODEV:
+    case -ENXIO:
+        return err_say(e, ERR_UNAVAILABLE, "it has gone away; look at dmesg, or start swtpm: %s",
+                       strerror(-error));
     case -ENOTTY:
         return err_say(e, ERR_CONFIG, "it is neither a character device nor a socket");
     default:

@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "tpm/pcr.h"
 #include "tpm/reader.h"
 
 #define EV_NO_ACTION       3
@@ -129,6 +128,19 @@ size_t tpm_eventlog_replay(const struct tpm_eventlog *log, enum tpm_bank bank, u
     return n;
 }
 
+uint32_t tpm_eventlog_differing(const struct tpm_eventlog *log, const struct tpm_pcrs *pcrs)
+{
+    uint8_t replayed[DIGEST_MAX];
+    uint32_t differing = 0;
+
+    for (unsigned pcr = 0; pcr < TPM_PCR_COUNT; pcr++) {
+        tpm_eventlog_replay(log, TPM_BANK_SHA256, pcr, replayed);
+        if (pcrs->mask >> pcr & 1 && memcmp(replayed, pcrs->value[pcr], SHA256_BYTES) != 0)
+            differing |= 1U << pcr;
+    }
+    return differing;
+}
+
 /* --- descriptions: each of these finds the text in an event's data --- */
 
 static struct slice whole(struct tpm_reader *r)
@@ -177,7 +189,7 @@ static const struct {
     {0x01, "EV_POST_CODE"},
     {0x04, "EV_SEPARATOR"},
     {0x05, "EV_ACTION", whole},
-    {0x06, "EV_EVENT_TAG", tagged_text},
+    {TPM_EV_EVENT_TAG, "EV_EVENT_TAG", tagged_text},
     {0x07, "EV_S_CRTM_CONTENTS"},
     {0x08, "EV_S_CRTM_VERSION"},
     {0x09, "EV_CPU_MICROCODE"},
@@ -188,7 +200,7 @@ static const struct {
     {0x11, "EV_NONHOST_INFO"},
     {0x80000001, "EV_EFI_VARIABLE_DRIVER_CONFIG", variable_name},
     {0x80000002, "EV_EFI_VARIABLE_BOOT", variable_name},
-    {0x80000003, "EV_EFI_BOOT_SERVICES_APPLICATION", image_file},
+    {TPM_EV_EFI_APPLICATION, "EV_EFI_BOOT_SERVICES_APPLICATION", image_file},
     {0x80000004, "EV_EFI_BOOT_SERVICES_DRIVER", image_file},
     {0x80000005, "EV_EFI_RUNTIME_SERVICES_DRIVER", image_file},
     {0x80000006, "EV_EFI_GPT_EVENT"},

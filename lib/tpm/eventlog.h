@@ -10,13 +10,16 @@
 
 #include "base/arena.h"
 #include "base/err.h"
-#include "crypto/digest.h"
+#include "tpm/pcr.h"
 
 #define TPM_EVENTLOG_FILE "/sys/kernel/security/tpm0/binary_bios_measurements"
 /* Real logs have some 50 KiB, most of which are the keys of Secure Boot. */
 #define TPM_EVENTLOG_MAX ((size_t)4 * 1024 * 1024)
 /* The room for an event's description, with its NUL. */
 #define TPM_EVENT_DESCRIPTION_CHARS 160
+
+#define TPM_EV_EVENT_TAG       0x06
+#define TPM_EV_EFI_APPLICATION 0x80000003
 
 /* The digests of any other algorithm are skipped. */
 enum tpm_bank { TPM_BANK_SHA1, TPM_BANK_SHA256, TPM_BANK_SHA384, TPM_BANK_SHA512, TPM_BANKS };
@@ -40,6 +43,8 @@ int tpm_eventlog_read(struct arena *a, struct slice bytes, struct tpm_eventlog *
 /* Computes the value that the log gives a PCR which started as zeros, and returns its size. */
 size_t tpm_eventlog_replay(const struct tpm_eventlog *log, enum tpm_bank bank, unsigned pcr,
                            uint8_t out[static DIGEST_MAX]);
+/* Returns the mask of those registers of pcrs to which the log gives another value. */
+uint32_t tpm_eventlog_differing(const struct tpm_eventlog *log, const struct tpm_pcrs *pcrs);
 /* Writes the event's type, and its variable or program if it names one, as printable ASCII. Of free
  * text, which may hold secrets, it keeps only a well-known beginning. */
 void tpm_event_describe(const struct tpm_event *event,

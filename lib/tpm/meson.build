@@ -3,6 +3,7 @@ tpm_dependencies = [dep_crypto, dep_json, dep_threads, dep_tss2.partial_dependen
 lib_tpm = static_library('tpm',
   'ak.c',
   'attest.c',
+  'authenticode.c',
   'counter.c',
   'credential.c',
   'device.c',

@@ -139,6 +139,9 @@ lib_fleet = static_library('fleet_core', kube_objects,
   'status/status_text.c',
   'status/usage_file.c',
   'trust/attestation.c',
+  'trust/forecast.c',
+  'trust/next_boot.c',
+  'trust/policy_file.c',
   'trust/prover.c',
   'trust/trust.c',
   'update/admission.c',
@@ -186,6 +189,7 @@ fleet_sources = files(
   'cmd/cmd_trust_admit.c',
   'cmd/cmd_trust_apply.c',
   'cmd/cmd_trust_check.c',
+  'cmd/cmd_trust_collect.c',
   'cmd/cmd_trust_learn.c',
   'cmd/cmd_unseal.c',
   'cmd/cmd_update.c',
@@ -203,7 +207,6 @@ fleet_sources = files(
   'status/doctor_access.c',
   'status/doctor_machine.c',
   'status/doctor_network.c',
-  'trust/policy_file.c',
 )
 fleet_sources += custom_target(input: 'ssh/ssh_host.sh', output: 'ssh_host_sh.c', capture: true, command: [embed, 'fleet_ssh_host_sh', '@INPUT@'])
 fleet_sources += kms_pb[1]
@@ -243,6 +246,7 @@ foreach name, dir : {
   'archive': 'backup',
   'attestation': 'trust',
   'firewall': 'firewall',
+  'forecast': 'trust',
   'keys': 'config',
   'merge': 'core',
   'network': 'core',

@@ -11,6 +11,7 @@ import pytest
 
 from harness.eventlog import boot
 from harness.fleet import machines_with_tpms
+from harness.grub import Disk
 from harness.ring import program
 from harness.swtpm import Swtpm, maker
 
@@ -163,10 +164,127 @@ def test_pcr_11_is_learnt_only_after_the_boot():
 
 @pytest.mark.parametrize("log", ["events", *REAL_LOGS], ids=os.path.basename)
 def test_events_are_those_that_tpm2_eventlog_reads(tpm, log):
-    pcrs = [*range(10), 12, 13, 14]  # 11 would make it depend on the host's systemd.
-    tpm.tool("pcrextend", *(f"{pcr}:sha256={'0' * 64}" for pcr in pcrs))
-    trust(tpm, "learn", f"--pcrs {','.join(map(str, pcrs))} --event-log {log}")
     theirs = re.findall(r"PCRIndex: (\d+)\n  EventType: (.*)\n(?:  .*\n)*?  - AlgorithmId: sha256\n    Digest: \"(\w+)\"",
                         tpm.tool("eventlog", log).decode(errors="replace"))
+    theirs = [(int(pcr), kind, digest) for pcr, kind, digest in theirs if int(pcr) < 10 and kind != "EV_NO_ACTION"]
+    tpm.power_cycle().tool("pcrextend", *(f"{pcr}:sha256={digest}" for pcr, _, digest in theirs))
+    theirs = [event for event in theirs if event[0]]  # PCR 0 may start at a locality that swtpm lacks.
+    trust(tpm, "learn", f"--pcrs {','.join({str(event[0]) for event in theirs})} --event-log {log}")
     ours = [(event["pcr"], event["description"].split()[0], event["sha256"]) for event in policy_of(tpm)["releases"][0]["events"]]
-    assert ours and ours == [(int(pcr), kind, digest) for pcr, kind, digest in theirs if int(pcr) in pcrs and kind != "EV_NO_ACTION"]
+    assert ours and ours == theirs
+
+
+def test_events_of_another_boot_are_left_out(tpm):
+    sh(tpm, "cp events old")
+    boot(tpm, b"kernel 2")
+    assert "does not give the TPM's PCR 4," in trust(tpm, "learn", "--event-log old")
+    assert {event["pcr"] for event in policy_of(tpm)["releases"][0]["events"]} == {0, 2, 7}
+    assert "give --event-log" in sh(tpm, f"{program('stead')} trust learn policy --tpm {tpm.path}")
+    boot(tpm, b"kernel 3")
+    assert "no events of that release" in trust(tpm, "check", status=1)
+
+
+@pytest.mark.parametrize("secure, pcrs, warned", [(True, "0,7", False), (False, "0,7", True), (False, "4,7", False), (True, "8,9", True)])
+def test_values_that_any_loader_can_get_are_warned_of(tpm, secure, pcrs, warned):
+    Disk(tpm.dir / "boot").boot(tpm, secure)
+    new_key(tpm, P256)
+    for verb, flags in ("learn", f"--pcrs {pcrs}"), ("sign", "--key key"), ("check", ""):
+        assert ("any system can get its values" in trust(tpm, verb, flags)) == warned
+
+
+@pytest.mark.parametrize("is_ca, trusted, status", [("true", "maker", 0), ("true", "rom", 0), ("true", "other", 1), ("false", "maker", 1)])
+def test_a_chain_in_the_tpm_leads_to_the_makers_ca(is_ca, trusted, status):
+    with Swtpm().start() as tpm:
+        boot(tpm)
+        tpm.tool("createek", "-c", "0x81010001", "-u", "ek.pub", "-f", "pem")
+        sh(tpm, f"""ca() {{ openssl req -x509 -config /dev/null -newkey ed25519 -noenc -subj /CN=$1 -keyout $1.key -out $1 \
+                                -addext basicConstraints=CA:$2 ${{3:+-CA $3 -CAkey $3.key}}; }}
+                    ca maker true; ca other true; ca rom true maker; ca issuer {is_ca} rom
+                    openssl x509 -new -subj /CN=ek -force_pubkey ek.pub -CA issuer -CAkey issuer.key -outform DER -out 0x1c00002
+                    {{ for c in rom issuer maker; do openssl x509 -in $c -outform DER; done; echo padding; }} >chain
+                    split -n 2 -d chain 0x1c001""")
+        for index in tpm.dir.glob("0x*"):
+            tpm.tool("nvdefine", index.name, "-C", "p", "-s", index.stat().st_size, "-a", "ppwrite|authread|no_da|platformcreate")
+            tpm.tool("nvwrite", index.name, "-C", "p", "-i", index)
+        trust(tpm, "learn", f"--ek-ca {trusted}")
+        (tpm.dir / "policy").write_text(json.dumps({**policy_of(tpm), "machines": []}))
+        assert ("no CA of the policy" if status else "has a token") in trust(tpm, "check", status=status)
+
+
+def test_the_endorsement_key_is_stored_where_that_is_possible(tpm):
+    trust(tpm, "learn")
+    tpm.tool("evictcontrol", "-c", "0x81010001")
+    tpm.tool("changeauth", "-c", "owner", "secret")
+    trust(tpm, "check")
+    assert b"0x81010001" not in tpm.tool("getcap", "handles-persistent")
+    tpm.tool("changeauth", "-c", "owner", "-p", "secret")
+    for _ in "stores", "reads":
+        trust(tpm, "check")
+        assert b"0x81010001" in tpm.tool("getcap", "handles-persistent") and not tpm.loaded()
+
+
+@pytest.mark.slow
+def test_a_tpm_that_is_locked_out_slow_or_gone(tpm):
+    tpm.tool("evictcontrol", "-c", "0x81010001")
+    tpm.lock_out()
+    trust(tpm, "learn")
+    trust(tpm, "check")
+    before = policy_of(tpm)
+    with tpm.frozen():
+        assert "did not respond within 10 s" in trust(tpm, "learn", "--role server", 1)
+    tpm.kill()
+    assert "has gone away" in trust(tpm, "learn", "--role server", 1) and "has gone away" in trust(tpm, "check", status=2)
+    assert policy_of(tpm) == before
+
+
+@pytest.mark.parametrize("prefix, stub, secure", [("/boot", False, True), ("", True, True), ("/@rootfs/boot", False, False)])
+def test_the_next_boot_is_predicted(tpm, prefix, stub, secure):
+    disk = Disk(tpm.dir / "boot", prefix, stub)
+    disk.boot(tpm, secure)
+    for version, loader in ("6.1.0-10-amd64", "grub 1"), ("6.1.0-10-amd64", "grub 1"), ("6.12.9+bpo-amd64", "grub 2"):
+        disk.install(version)
+        disk.write_program("efi/EFI/debian/grubx64.efi", loader)
+        sh(tpm, "rm -f policy")
+        trust(tpm, "learn", "--next-boot boot")
+        trust(tpm, "check", status=1)
+        disk.boot(tpm, secure)
+        assert f"release 'linux-{version}'" in trust(tpm, "check")
+
+
+@pytest.mark.parametrize("entry, change, reason", [
+    ("Debian", "sed -i s/quiet/single/ boot/grub/grub.cfg", "more than the kernel's version"),
+    ("Debian", "echo next_entry=2 >boot/grub/grubenv", "grubenv has changed"),
+    ("Debian", "rm boot/initrd*", "initrd.img-6.1.0-10"),
+    ("Debian", "truncate -s 100 boot/vmlinuz*", "no EFI program"),
+    ("Debian", ": >boot/grub/grub.cfg", "lacks the first entry"),
+    ("Debian", ": >events", "does not give"),
+    ("Advanced", ":", "not used the first entry")])
+def test_a_boot_that_cannot_be_predicted_is_not_guessed(tpm, entry, change, reason):
+    disk = Disk(tpm.dir / "boot")
+    disk.boot(tpm, entry=entry)
+    disk.install("6.1.0-10-amd64")
+    sh(tpm, change)
+    assert reason in trust(tpm, "learn", "--next-boot boot", 1) and not (tpm.dir / "policy").exists()
+
+
+def test_an_ended_kernel_does_not_return_with_another_initrd(tpm):
+    Disk(tpm.dir / "boot").boot(tpm)
+    trust(tpm, "learn")
+    sh(tpm, """sed -i 's/"name": .*/& "not_after": "2020-01-01T00:00:00Z",/' policy""")
+    Disk(tpm.dir / "spare").boot(tpm)
+    assert "'linux-6.1.0-9-amd64', which has ended" in trust(tpm, "learn", status=1)
+
+
+@pytest.mark.slow
+def test_many_grub_machines_take_a_line_each(tpm):
+    sizes = []
+    for _ in range(66):
+        Disk(tpm.dir / "boot").boot(tpm)
+        trust(tpm, "learn")
+        sizes.append((tpm.dir / "policy").stat().st_size)
+    assert sizes[-1] - sizes[-2] < 160 and sizes[-1] < 250_000
+    trust(tpm, "check")
+    trust(tpm, "learn", "--role server")
+    new_key(tpm, P256)
+    trust(tpm, "sign", "--key key")
+    assert ["signature" in release for release in policy_of(tpm)["releases"]] == [True] * 64 + [False, True]

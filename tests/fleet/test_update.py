@@ -74,6 +74,13 @@ def test_the_next_release_is_admitted_without_a_machine(tmp_path):
     policy.write_text(json.dumps({"format": "stead-trust-policy-1", "serial": 1, "required": True, "releases": [entry("1")]}))
     assert "expected --from" in admit("2").stderr
     assert "on a machine that runs it" in admit("3", "--from", "2").stderr
-    assert "for 1 model" in admit("2", "--from", "1").stdout
+    (tmp_path / "public").write_bytes(signer.public)
+    (tmp_path / "other").write_bytes(Signer(tmp_path).public)
+    (tmp_path / "cert").write_bytes(signer.openssl("req", "-x509", "-subj", "/CN=company", "-key", signer.key))
+    (tmp_path / "3/release.json").write_bytes((tmp_path / "2/release.json").read_bytes())
+    for new, old, key in ("3", "1", "public"), ("2", "3", "cert"), ("2", "1", "other"):
+        assert "has been changed, or was signed with another key" in admit(new, "--from", old, "--key", key).stderr
+    assert "for 1 model" in admit("2", "--from", "1", "--key", "other,cert").stdout
+    assert "without --key" in admit("2", "--from", "1").stderr
     assert "already" in admit("2", "--from", "1").stdout
     assert json.loads(policy.read_text())["releases"] == [entry("1"), entry("2")]

@@ -181,6 +181,15 @@ def test_a_start_that_is_removed_before_its_anchor_stays_in_the_pcr(log):
     assert "line 3 does not follow from line 2" in log.verify("--exclusive-pcr", status=1).err
 
 
+def test_a_removed_first_start_of_a_boot_is_noted(log):
+    assert "first of its boot" not in log.verify().out
+    log.tpm.power_cycle()
+    log.run()
+    log.lines = log.lines[:1]
+    log.anchor()
+    assert "Line 2 is the first of its boot, but PCR 15 was not zero" in log.verify("--exclusive-pcr").out
+
+
 def test_an_invented_reboot_is_found(log):
     log.run()
     log.lines = chained([log.lines[0], json.dumps(log.starts[0] | {"boot": 99})])

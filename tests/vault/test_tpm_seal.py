@@ -3,6 +3,7 @@ import base64
 import contextlib
 import hashlib
 import json
+import os
 import signal
 import socket
 import socketserver
@@ -355,6 +356,18 @@ def test_a_signed_release_that_proves_nothing_gets_a_warning(equip, new_vault, t
     assert "to other systems" not in opens(reboot(v)).log
     company.announce("1", {**company.release("weak"), "pcrs": {7: "0" * 64, 11: "1" * 64}})
     logs(opens(reboot(v)), "the release 'weak' has to be deleted")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+def test_values_that_rely_on_secure_boot_get_a_warning_if_it_is_off(v):
+    command, variables = v.command(), "/sys/firmware/efi/efivars"
+    for state in 1, 0:
+        script = rf"""mount -t tmpfs none /sys/firmware; mkdir -p {variables}
+                      printf '\6\0\0\0\{state}' >{variables}/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c; exec "$@" """
+        v.command = lambda script=script: ["unshare", "--mount", "sh", "-ec", script, "sh", *command]
+        assert "Secure Boot is off" not in v.log
+        opens(reboot(v))
+    logs(v, "Secure Boot is off")
 
 
 def test_shares_admit_the_policy_key_of_their_moment(equip, new_vault, tmp_path):

@@ -25,6 +25,7 @@
 #include "fleet/status/probe_pod.h"
 #include "fleet/status/report.h"
 #include "fleet/status/usage_file.h"
+#include "fleet/trust/next_boot.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/rollout_server.h"
@@ -325,6 +326,20 @@ static int pod_log(struct fleet *f, const struct request *rq, struct json **ret,
     return r;
 }
 
+static int next_boot(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return next_boot_prove(f, rq->body, ret, e);
+}
+
+static int check_next_boot(struct fleet *f, const struct request *rq, struct json **ret,
+                           struct err *e)
+{
+    struct claim next;
+
+    *ret = json_obj(rq->a);
+    return claim_read(&f->a, rq->body, &next, e) ?: next_boot_judge(f, &next, e);
+}
+
 static const struct route routes[] = {
     {"/v1/hello", hello, CALLER_ANYONE, QUEUE_NONE},
     {"/v1/join/challenge", challenge, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
@@ -348,6 +363,8 @@ static const struct route routes[] = {
     {"/v1/move", move_serve, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},
     {"/v1/moved", move_serve_notice, CALLER_SERVER, QUEUE_OPERATOR},
+    {NEXT_BOOT_ROUTE, next_boot, CALLER_SERVER, QUEUE_TPM},
+    {NEXT_BOOT_CHECK_ROUTE, check_next_boot, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {CONFIG_ROUTE, config, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},

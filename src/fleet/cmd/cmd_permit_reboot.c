@@ -1,17 +1,17 @@
 #include "fleet/cmd/command.h"
 #include "fleet/core/window.h"
+#include "fleet/trust/next_boot.h"
 #include "fleet/update/locks.h"
 
 /* The variable is inherited from locksmithd. Its strategies that do without etcd must still reboot
  * while that is down. */
-static int check_no_rollout(struct fleet *f, struct err *e)
+static int unless_outage(int r, int refusal)
 {
     const struct slice strategy = slice_str(getenv("REBOOT_STRATEGY"));
     const bool needs_etcd =
         slice_eq_str(strategy, "etcd-lock") || slice_eq_str(strategy, "best-effort");
-    const int r = locks_check_no_rollout(f, e);
 
-    return r == ERR_IN_USE || needs_etcd ? r : 0;
+    return r == refusal || needs_etcd ? r : 0;
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
@@ -21,13 +21,14 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r < 0 || f->stage == STAGE_NONE)
         return r;
     r = window_check_open(&f->a, &f->roster.settings, f->self.role, fleet_now_s(), e);
-    return r ?: check_no_rollout(f, e);
+    r = r ?: unless_outage(locks_check_no_rollout(f, e), ERR_IN_USE);
+    return r ?: unless_outage(next_boot_check(f, e), ERR_PERMISSION_DENIED);
 }
 
 const struct command command_permit_reboot = {
     "permit-reboot",
-    .help =
-        "Fails outside the fleet's maintenance window, and while 'stead upgrade' or 'stead config' "
-        "restarts services. locksmithd runs it before and after it takes the reboot lock.\n",
+    .help = "Fails outside the fleet's maintenance window, if the trust policy lacks the next "
+            "boot, and while 'stead upgrade' or 'stead config' "
+            "restarts services. locksmithd runs it before and after it takes the reboot lock.\n",
     .run = run,
 };

@@ -4,22 +4,37 @@
 #include "fleet/update/release_source.h"
 
 struct options {
-    char *from;
+    char *from, **keys;
 };
 
 static const struct opt table[] = {
     OPT_STR("from", struct options, from, .arg = "DIR",
             .help = "a release that the policy has, such as the one that the machines run"),
+    OPT_LIST("key", struct options, keys, .arg = "FILE,...",
+             .help = "public keys or certificates that verify the releases"),
     OPT_END,
 };
 
-static int read_release(struct fleet *f, const char *dir, struct release *ret, struct err *e)
+/* After a change of the signing key, the two releases have different ones. */
+static int read_release(struct fleet *f, char *const *keys, const char *dir, struct release *ret,
+                        struct err *e)
 {
-    /* Nothing here verifies it, and the policy's signature will vouch for what it says. */
+    int r = ERR_NOT_TRUSTED;
+
+    /* A server could respond with any release, and the policy's signature would vouch for it. */
     if (release_source_is_url(dir))
         return err_say(e, ERR_USAGE,
                        "expected the directory that 'stead update build' has made, not a URL");
-    return release_source_manifest(f, dir, NULL, ret, e);
+    if (!keys)
+        return release_source_manifest(f, dir, NULL, ret, e);
+    for (size_t i = 0; r == ERR_NOT_TRUSTED && keys[i]; i++)
+        r = release_source_manifest(f, dir, keys[i], ret, e);
+    if (r == ERR_NOT_TRUSTED)
+        return err_say(e, r,
+                       "%s/" RELEASE_MANIFEST
+                       " has been changed, or was signed with another key than --key",
+                       dir);
+    return r;
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
@@ -31,9 +46,12 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (!o->from)
         return err_say(e, ERR_USAGE, "expected --from with the directory of the present release");
     int r = policy_file_read(f, args[0], NULL, &policy, e);
-    r = r ?: read_release(f, o->from, &last, e) ?: read_release(f, args[1], &next, e);
+    r = r ?: read_release(f, o->keys, o->from, &last, e) ?: read_release(f, o->keys, args[1], &next, e);
     if (r != 0)
         return r;
+    if (!o->keys)
+        fprintf(stderr, "Warning: without --key, nothing shows that the releases are as you have "
+                        "built them.\n");
     const int added = admission_add(&f->a, &policy, &last, &next, fleet_now_s(), e);
     r = added > 0 ? policy_file_write(f, args[0], &policy, NULL, e) : added;
     if (r < 0)

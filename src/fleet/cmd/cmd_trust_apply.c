@@ -4,6 +4,7 @@
 #include "fleet/core/identity.h"
 #include "fleet/pki/ca.h"
 #include "fleet/status/report.h"
+#include "fleet/trust/next_boot.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/trust/trust.h"
 
@@ -125,6 +126,34 @@ static size_t foresee_refusals(struct fleet *f, const struct tpm_policy *p)
     return refused;
 }
 
+/* A server of release 0.3 cannot read private entries, and would refuse every machine. It is known
+ * by lacking the route that came with them, which the others refuse for its empty body. */
+static int check_servers_can_read(struct fleet *f, const struct change *c, struct err *e)
+{
+    bool has_private = false;
+    size_t n = 0;
+
+    for (size_t i = 0; i < c->policy.n_releases; i++)
+        has_private |= c->policy.releases[i].is_private;
+    if (!has_private)
+        return 0;
+    const struct report *reports =
+        report_gather_path(f, ROLE_SERVER, NEXT_BOOT_CHECK_ROUTE, WAIT_S * 1000, &n);
+    for (const struct report *r = reports; r < reports + n; r++) {
+        if (r->code == ERR_UNIMPLEMENTED)
+            return err_say(e, ERR_CONFIG,
+                           "the server %s cannot read a release with \"machines\": upgrade stead "
+                           "on all servers first",
+                           r->machine->name);
+        if (r->failure && r->code != ERR_USAGE && !c->options->force)
+            return err_say(e, ERR_CONFIG,
+                           "the server %s cannot be checked (if it has this version of stead, give "
+                           "--force): %s",
+                           r->machine->name, r->failure);
+    }
+    return 0;
+}
+
 static int store(struct fleet *f, void *change, struct err *e)
 {
     const struct change *c = change;
@@ -143,7 +172,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     int r = fleet_load_member(f, ROLE_SERVER, e) ?: read_change(f, args[0], &c, e);
 
     r = r ?: check_succession(f, &c, e) ?: fleet_retry(f, WAIT_S, regain_access, &c, e);
-    r = r ?: fleet_retry(f, WAIT_S, refresh, &c, e);
+    r = r ?: fleet_retry(f, WAIT_S, refresh, &c, e) ?: check_servers_can_read(f, &c, e);
     if (r < 0)
         return r;
     policy_file_summarize(&c.policy);

@@ -49,7 +49,6 @@ static int explain(struct fleet *f, const struct tpm_release *wanted, const stru
 {
     const uint32_t differing = tpm_pcrs_differing(&wanted->pcrs, pcrs);
     struct tpm_release booted = {.pcrs = *pcrs};
-    uint8_t replayed[DIGEST_MAX];
     const int r = tpm_release_set_events(&f->a, &booted, log, e);
 
     for (unsigned pcr = 0; r == 0 && pcr < TPM_PCR_COUNT; pcr++) {
@@ -58,14 +57,16 @@ static int explain(struct fleet *f, const struct tpm_release *wanted, const stru
         printf("\nPCR %u differs from the release '%s':\n", pcr, wanted->name);
         print_digest(f, "expected", wanted->pcrs.value[pcr]);
         print_digest(f, "found", pcrs->value[pcr]);
-        if (!wanted->n_events || !booted.n_events) {
+        const bool has_events = tpm_pcrs_measured(&wanted->pcrs) >> pcr & 1
+                                    ? tpm_release_next_event(wanted, pcr, NULL) != NULL
+                                    : wanted->n_events > 0;
+        if (!has_events || !booted.n_events) {
             printf("There are no events of %s to compare.\n",
-                   wanted->n_events ? "this boot" : "that release");
+                   has_events ? "this boot" : "that release");
             continue;
         }
         print_first_difference(f, pcr, wanted, &booted);
-        tpm_eventlog_replay(log, TPM_BANK_SHA256, pcr, replayed);
-        if (memcmp(replayed, pcrs->value[pcr], SHA256_BYTES) != 0)
+        if (tpm_eventlog_differing(log, pcrs) >> pcr & 1)
             puts("The event log does not account for this value: the PCR was extended later, as "
                  "systemd does with 11, or "
                  "the log is wrong.");

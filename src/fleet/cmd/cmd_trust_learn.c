@@ -2,11 +2,12 @@
 #include "crypto/x509/read.h"
 #include "fleet/client/unit.h"
 #include "fleet/cmd/command.h"
+#include "fleet/trust/next_boot.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/update/admission.h"
 
 struct options {
-    char *release, *pcrs, *role, *ek_ca, *tpm, *event_log;
+    char *release, *pcrs, *role, *ek_ca, *tpm, *event_log, *next_boot;
 };
 
 /* The firmware's code, the programs that it starts, the keys of Secure Boot, and the kernel, initrd
@@ -14,13 +15,19 @@ struct options {
  * have to stay zero. */
 #define DEFAULT_PCRS "0,2,4,7,8,9,11,12"
 #define PHASES_PCR   11 /* systemd-pcrphase(8) */
+/* The firmware's log has all events of these. The running system adds to the later ones. */
+#define LOGGED_PCRS 0x3ffU
+/* Beyond so many entries, that of a worker with GRUB is private, which takes a sixth of the room.
+ * Release 0.3 cannot read those, but its policies were full before they had this many. */
+#define SHARED_ENTRIES_MAX 64
 
 /* clang-format off */
 static const struct opt table[] = {
-    OPT_STR("release", struct options, release, .arg = "NAME", .help = "the name of what this machine has booted (default: one made from the PCRs)"),
+    OPT_STR("release", struct options, release, .arg = "NAME", .help = "the name of what this machine has booted (default: one made from GRUB's kernel or the PCRs)"),
     OPT_STR("pcrs", struct options, pcrs, .arg = "LIST", .help = "the PCRs that count (default: those of a release that the machine fits, or " DEFAULT_PCRS " and those of the last release)"),
     OPT_STR("role", struct options, role, .arg = "ROLE", .help = "server, or worker, which is the default for a TPM that is not listed yet"),
     OPT_STR("ek-ca", struct options, ek_ca, .arg = "FILE", .help = "also accept workers that have a token and a TPM certified by one of these CAs, in PEM"),
+    OPT_STR("next-boot", struct options, next_boot, .arg = "DIR", .help = "add instead what GRUB will boot next from DIR, usually /boot"),
     OPT_TPM(struct options),
     OPT_EVENT_LOG(struct options),
     OPT_END,
@@ -97,13 +104,60 @@ static int check_final(const struct tpm_pcrs *pcrs, const struct err *booting, s
                    PHASES_PCR, booting->msg);
 }
 
-/* Adds the release unless the machine fits one, and gives it a name if it has none. */
-static int add_release(struct fleet *f, struct tpm_policy *p, const struct tpm_pcrs *boot,
-                       bool exact, struct tpm_release *release, struct err *e)
+/* Gives the release those events that really have led to its values. */
+static int set_events(struct fleet *f, const struct options *o, const struct tpm_eventlog *log,
+                      struct tpm_release *release, struct err *e)
 {
-    const int r = admission_learn(p, boot, exact, release, fleet_now_s(), e);
+    const uint32_t mask = release->pcrs.mask,
+                   differing = tpm_eventlog_differing(log, &release->pcrs);
+    char list[TPM_PCR_MASK_TEXT_MAX];
+
+    if (o->tpm && !o->event_log) {
+        fprintf(stderr, "Going on without the firmware's events, which 'stead trust admit' needs: "
+                        "with --tpm, give --event-log too.\n");
+    } else if (differing & LOGGED_PCRS && (log->first || o->event_log)) {
+        fprintf(stderr,
+                "Warning: the event log does not give the TPM's PCR %s, so those events are left "
+                "out. It may be of another boot.\n",
+                tpm_pcr_mask_format(differing, list));
+        release->pcrs.mask &= ~differing;
+    }
+    const int r = tpm_release_set_events(&f->a, release, log, e);
+    release->pcrs.mask = mask;
+    return r;
+}
+
+/* Private entries share their name where they can, so that each takes only a line. */
+static const char *name_by_pcrs(struct fleet *f, struct tpm_pcrs pcrs, bool is_private)
+{
     uint8_t digest[SHA256_BYTES];
 
+    pcrs.mask &= ~(is_private ? TPM_GRUB_PCRS : 0);
+    tpm_pcrs_policy_digest(&pcrs, digest);
+    return text_hex(&f->a, slice_of(digest, 4));
+}
+
+/* Adds the release unless the machine fits one, and gives it a name if it has none. kernel is the
+ * name of GRUB's kernel, or NULL. */
+static int add_release(struct fleet *f, const struct options *o, struct tpm_policy *p,
+                       const struct claim *boot, const char *kernel, struct tpm_release *release,
+                       struct err *e)
+{
+    /* A server's vault needs a signed entry, and a maker's TPMs need one that holds for them. */
+    const uint8_t *ek =
+        tpm_policy_find_machine(p, boot->ek_hash)->server || o->ek_ca ? NULL : boot->ek_hash;
+    const bool exact = o->pcrs != NULL;
+    const bool is_private =
+        ek && p->n_releases >= SHARED_ENTRIES_MAX && admission_is_grub(&release->pcrs);
+    int r = admission_learn(p, ek, &boot->pcrs, exact, release, fleet_now_s(), e);
+
+    /* With another machine's initrd, only its name shows that a kernel has ended. */
+    if (r > 0 && !release->name) {
+        const int64_t end_s = release->not_after_s;
+        release->name = kernel ?: name_by_pcrs(f, release->pcrs, is_private);
+        r = admission_learn(p, ek, &boot->pcrs, exact, release, fleet_now_s(), e);
+        release->not_after_s = MIN(end_s ?: release->not_after_s, release->not_after_s ?: end_s);
+    }
     if (r <= 0)
         return r;
     if (release->not_after_s)
@@ -111,9 +165,8 @@ static int add_release(struct fleet *f, struct tpm_policy *p, const struct tpm_p
     if (!exact && p->n_releases && p->releases[p->n_releases - 1].pcrs.mask != release->pcrs.mask)
         fprintf(stderr,
                 "Unlike the last entry, the new one has all of the PCRs " DEFAULT_PCRS ".\n");
-    tpm_pcrs_policy_digest(&release->pcrs, digest);
-    release->name = release->name ?: text_hex(&f->a, slice_of(digest, 4));
-    p->releases = append(f, p->releases, &p->n_releases, release, sizeof *release);
+    admission_reserve(&f->a, p, 1);
+    admission_insert(p, *release, is_private ? ek : NULL);
     return 0;
 }
 
@@ -122,6 +175,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     const struct options *o = options;
     struct tpm_policy policy = {.required = true};
     struct tpm_eventlog log;
+    struct forecast next = {0};
     struct claim claim;
     struct err booting = {0};
     enum role role = ROLE_WORKER;
@@ -134,15 +188,21 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r == 0 || r == -ENOENT)
         r = prover_claim(f, o->tpm, &claim, e)
                 ?: policy_file_read_log(f, o->tpm, o->event_log, &log, e);
+    if (r == 0 && o->next_boot)
+        r = next_boot_forecast(f, o->next_boot, &log, &claim.pcrs, &next, e);
     if (r != 0)
         return r;
+    if (o->next_boot)
+        claim.pcrs = forecast_apply(&next, &claim.pcrs);
     struct tpm_release release = {o->release, .pcrs = claim.pcrs};
     struct tpm_policy_machine *machine = add_machine(f, &policy, &claim);
     if (o->role)
         machine->server = role == ROLE_SERVER;
-    r = choose_pcrs(&policy, o->pcrs, &release.pcrs.mask, e)
-            ?: tpm_release_set_events(&f->a, &release, &log, e);
-    r = r ?: add_release(f, &policy, &claim.pcrs, o->pcrs != NULL, &release, e);
+    r = choose_pcrs(&policy, o->pcrs, &release.pcrs.mask, e);
+    if (r == 0 && !o->next_boot)
+        r = set_events(f, o, &log, &release, e);
+    const char *kernel = next.name ?: forecast_booted_name(&f->a, &log);
+    r = r ?: add_release(f, o, &policy, &claim, kernel, &release, e);
     r = r ?: check_final(&release.pcrs, &booting, e);
     if (r == 0 && o->ek_ca)
         r = add_cas(f, &policy, o->ek_ca, e);

@@ -50,6 +50,10 @@ struct report {
 struct report *report_gather(struct fleet *f, enum role role, size_t *ret_n);
 /* The same for all machines, each of which also runs its probes. */
 struct report *report_gather_probed(struct fleet *f, size_t *ret_n);
+/* Calls ask for all machines at once, each time in a thread with an empty task of its own. */
+typedef int report_asker(struct fleet *f, const struct machine *m, struct json **ret,
+                         struct err *e);
+struct report *report_gather_by(struct fleet *f, report_asker *ask, size_t *ret_n);
 /* Does report_gather for another path than that of the report, and with nothing made here. */
 struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
                                   unsigned timeout_ms, size_t *ret_n);

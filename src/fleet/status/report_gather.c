@@ -19,6 +19,7 @@ struct gathering {
     const char *path;
     const struct json *body;
     unsigned timeout_ms;
+    report_asker *ask; /* If set, it is called instead of sending that request. */
     size_t n;
     atomic_size_t next;
 };
@@ -34,8 +35,9 @@ static void *ask_in_turn(void *ctx)
         struct err e = {0};
         fleet_init(&own);
         report->asked_s = fleet_now_s();
-        const int r =
-            api_call(&own, report->machine, g->path, g->body, g->timeout_ms, &response, &e);
+        const int r = g->ask ? g->ask(&own, report->machine, &response, &e)
+                             : api_call(&own, report->machine, g->path, g->body, g->timeout_ms,
+                                        &response, &e);
         report->received_s = fleet_now_s();
         report->code = r;
         guard_correct_report(&own, report->machine, response);
@@ -50,14 +52,16 @@ static void *ask_in_turn(void *ctx)
 }
 
 static struct report *gather(struct fleet *f, enum role role, const char *path,
-                             const struct json *body, unsigned timeout_ms, size_t *ret_n)
+                             const struct json *body, unsigned timeout_ms, report_asker *ask,
+                             size_t *ret_n)
 {
     struct gathering g = {f,
                           PTHREAD_MUTEX_INITIALIZER,
                           arena_alloc(&f->a, f->roster.n * sizeof *g.reports),
                           path,
                           body,
-                          timeout_ms};
+                          timeout_ms,
+                          ask};
     pthread_t threads[THREADS_MAX];
     size_t started = 0;
 
@@ -78,7 +82,12 @@ static struct report *gather(struct fleet *f, enum role role, const char *path,
 struct report *report_gather_path(struct fleet *f, enum role role, const char *path,
                                   unsigned timeout_ms, size_t *ret_n)
 {
-    return gather(f, role, path, NULL, timeout_ms, ret_n);
+    return gather(f, role, path, NULL, timeout_ms, NULL, ret_n);
+}
+
+struct report *report_gather_by(struct fleet *f, report_asker *ask, size_t *ret_n)
+{
+    return gather(f, ROLE_WORKER, NULL, NULL, 0, ask, ret_n);
 }
 
 static struct report *gather_reports(struct fleet *f, enum role role, bool probe, size_t *ret_n)
@@ -86,7 +95,7 @@ static struct report *gather_reports(struct fleet *f, enum role role, bool probe
     struct json *body = json_obj(&f->a);
 
     json_set_cstr(body, "probe", json_bool(&f->a, probe));
-    struct report *reports = gather(f, role, "/v1/report", body, TIMEOUT_MS, ret_n);
+    struct report *reports = gather(f, role, "/v1/report", body, TIMEOUT_MS, NULL, ret_n);
     for (struct report *r = reports; r < reports + *ret_n; r++)
         if (!r->json && strcmp(r->machine->name, f->self.name) == 0) {
             r->json = report_make(f);

@@ -20,13 +20,15 @@ int policy_file_read(struct fleet *f, const char *path, EVP_PKEY *key, struct tp
 void policy_file_review(struct fleet *f, struct tpm_policy *p)
 {
     char text[TPM_EVENT_DESCRIPTION_CHARS];
+    struct err last = {0};
     bool had_text = false;
 
     for (size_t i = 0; i < p->n_releases; i++) {
         struct tpm_release *release = &p->releases[i];
         struct err why = {0};
-        if (admission_review(p, release, &why) < 0)
+        if (admission_review(p, release, &why) < 0 && strcmp(why.msg, last.msg) != 0)
             fprintf(stderr, "Warning: %s.\n", why.msg);
+        last = why;
         for (size_t k = 0; k < release->n_events; k++) {
             if (!tpm_description_redact(release->events[k].description, text))
                 continue;
@@ -108,9 +110,15 @@ void policy_file_summarize(const struct tpm_policy *p)
     for (size_t i = 0; i < p->n_releases; i++) {
         const struct tpm_release *release = &p->releases[i];
         char pcrs[TPM_PCR_MASK_TEXT_MAX], end[RFC3339_CHARS] = "";
+        size_t n = 1;
+        for (; i + 1 < p->n_releases && tpm_release_same_group(release, release + n); i++)
+            n++;
         if (release->not_after_s)
             rfc3339_write_seconds(release->not_after_s, end);
-        printf("  release '%s': PCRs %s%s%s\n", release->name,
+        printf("  release '%s': PCRs %s%s%s", release->name,
                tpm_pcr_mask_format(release->pcrs.mask, pcrs), *end ? ", until " : "", end);
+        if (release->is_private)
+            printf("; private entries: %zu", n);
+        puts("");
     }
 }

@@ -8,6 +8,8 @@
 #define CHANGING_PCRS     (BIT(PCR_BOOT_PROGRAMS) | BIT(PCR_KERNEL_INPUTS) | BIT(PCR_KERNEL_IMAGE))
 /* These hold the order of the boot entries, and the partitions of the disk that was booted. */
 #define UNPREDICTABLE_PCRS (BIT(1) | BIT(5))
+/* The events of a boot by GRUB take some 20 KB, and only explain a refusal. */
+#define GRUB_LOGS_MAX 8
 
 static bool is_same(const uint8_t a[SHA256_BYTES], const uint8_t b[SHA256_BYTES])
 {
@@ -29,7 +31,7 @@ static bool describes(const struct tpm_release *entry, const struct release_meas
 
     if (mask & BIT(PCR_KERNEL_IMAGE) && !is_same(entry->pcrs.value[PCR_KERNEL_IMAGE], m->pcr))
         return false;
-    if (mask & BIT(PCR_BOOT_PROGRAMS) && entry->n_events)
+    if (mask & BIT(PCR_BOOT_PROGRAMS) && tpm_release_next_event(entry, PCR_BOOT_PROGRAMS, NULL))
         return has_program(entry, m->image);
     return mask & BIT(PCR_KERNEL_IMAGE) || !(mask & CHANGING_PCRS);
 }
@@ -208,15 +210,15 @@ static int refuse_return(const struct tpm_release *ended, const struct tpm_relea
         list, ended->name);
 }
 
-int admission_learn(const struct tpm_policy *p, const struct tpm_pcrs *boot, bool exact,
-                    struct tpm_release *added, int64_t now_s, struct err *e)
+int admission_learn(const struct tpm_policy *p, const uint8_t *ek, const struct tpm_pcrs *boot,
+                    bool exact, struct tpm_release *added, int64_t now_s, struct err *e)
 {
     const struct tpm_release *other = NULL;
 
     for (size_t i = 0; i < p->n_releases; i++) {
         const struct tpm_release *entry = &p->releases[i];
-        if (tpm_pcrs_differing(&entry->pcrs, boot) || has_ended(entry, now_s) ||
-            (exact && entry->pcrs.mask != added->pcrs.mask))
+        if (!tpm_release_holds_for(entry, ek) || tpm_pcrs_differing(&entry->pcrs, boot) ||
+            has_ended(entry, now_s) || (exact && entry->pcrs.mask != added->pcrs.mask))
             continue;
         other = entry;
         if (added->name && strcmp(added->name, entry->name) != 0)
@@ -262,7 +264,7 @@ int admission_review(const struct tpm_policy *p, const struct tpm_release *entry
                 "entry '%s'",
                 ending->name, entry->name);
     }
-    return 0;
+    return tpm_release_check_loader(entry, e);
 }
 
 int admission_add(struct arena *a, struct tpm_policy *p, const struct release *last,
@@ -275,7 +277,8 @@ int admission_add(struct arena *a, struct tpm_policy *p, const struct release *l
     for (size_t i = 0; i < p->n_releases; i++)
         all[i] = p->releases[i];
     for (const struct tpm_release *entry = all; entry < all + p->n_releases; entry++) {
-        if (!(entry->pcrs.mask & CHANGING_PCRS) || !describes(entry, &last->measurements))
+        if (entry->is_private || !(entry->pcrs.mask & CHANGING_PCRS) ||
+            !describes(entry, &last->measurements))
             continue;
         /* It may have been ended because of its firmware, which must not come back. */
         if (has_ended(entry, now_s)) {
@@ -304,4 +307,89 @@ int admission_add(struct arena *a, struct tpm_policy *p, const struct release *l
     p->releases = all;
     p->n_releases = n;
     return (int)added;
+}
+
+bool admission_is_grub(const struct tpm_pcrs *pcrs)
+{
+    return (tpm_pcrs_measured(pcrs) & (TPM_GRUB_PCRS | BIT(PCR_KERNEL_IMAGE))) == TPM_GRUB_PCRS;
+}
+
+void admission_reserve(struct arena *a, struct tpm_policy *p, size_t n)
+{
+    struct tpm_release *all = arena_alloc(a, (p->n_releases + n) * sizeof *all);
+
+    assert(all);
+    for (size_t i = 0; i < p->n_releases; i++)
+        all[i] = p->releases[i];
+    p->releases = all;
+}
+
+void admission_insert(struct tpm_policy *p, struct tpm_release entry, const uint8_t *owner)
+{
+    size_t at = p->n_releases, logs = 0;
+
+    if (owner) {
+        entry.is_private = true;
+        entry.n_events = 0;
+        memcpy(entry.owner, owner, sizeof entry.owner);
+    }
+    while (at && !tpm_release_same_group(&p->releases[at - 1], &entry))
+        at--;
+    at = at ?: p->n_releases;
+    memmove(&p->releases[at + 1], &p->releases[at], (p->n_releases++ - at) * sizeof entry);
+    p->releases[at] = entry;
+    for (size_t i = p->n_releases; i--;)
+        if (p->releases[i].n_events && admission_is_grub(&p->releases[i].pcrs) &&
+            ++logs > GRUB_LOGS_MAX)
+            p->releases[i].n_events = 0;
+}
+
+/* An entry with an end stays, because it keeps its release from coming back. */
+static void remove_outdated(struct tpm_policy *p, const struct claim *present,
+                            const struct tpm_pcrs *next)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < p->n_releases; i++) {
+        const struct tpm_release *entry = &p->releases[i];
+        if (!entry->is_private || !tpm_release_holds_for(entry, present->ek_hash) ||
+            entry->not_after_s || !tpm_pcrs_differing(&entry->pcrs, &present->pcrs) ||
+            !tpm_pcrs_differing(&entry->pcrs, next))
+            p->releases[n++] = *entry;
+    }
+    p->n_releases = n;
+}
+
+int admission_add_forecast(struct tpm_policy *p, const struct claim *present, enum role role,
+                           const struct forecast *next, int64_t now_s, struct err *e)
+{
+    const uint8_t *owner = role == ROLE_SERVER ? NULL : present->ek_hash;
+    const struct tpm_pcrs boot = forecast_apply(next, &present->pcrs);
+    const struct tpm_release *last, *listed;
+
+    if (tpm_policy_match(p, present->ek_hash, &present->pcrs, now_s, &last, e) < 0)
+        return ERR_PERMISSION_DENIED;
+    if (tpm_policy_match(p, owner, &boot, now_s, &listed, e) == 0) {
+        remove_outdated(p, present, &boot);
+        return 0;
+    }
+    struct tpm_release added = {next->new_version ? next->name : last->name,
+                                .pcrs = forecast_apply(next, &last->pcrs)};
+    if (!admission_is_grub(&last->pcrs) || !admission_is_grub(&added.pcrs))
+        return err_say(e, ERR_CONFIG,
+                       "the release '%s' lacks GRUB's PCR 8 and 9: type 'stead trust learn "
+                       "--next-boot /boot' there, with the same --pcrs",
+                       last->name);
+    if (tpm_pcrs_check_measured(&boot, tpm_release_needed_pcrs(&added), e) < 0)
+        return ERR_CONFIG;
+    const struct tpm_release *end = find_end(p, &added, &boot, NULL);
+    if (end && has_ended(end, now_s))
+        return refuse_ended(end->name, e);
+    added.not_after_s = end ? end->not_after_s : 0;
+    /* A rebuilt initrd does not prolong the life of its kernel. */
+    if (!next->new_version && last->not_after_s && !has_ended(&added, last->not_after_s))
+        added.not_after_s = last->not_after_s;
+    remove_outdated(p, present, &boot);
+    admission_insert(p, added, owner);
+    return 1;
 }

@@ -8,15 +8,30 @@
 #ifndef FLEET_ADMISSION_H
 #define FLEET_ADMISSION_H
 
-#include "fleet/update/release.h"
+#include "fleet/trust/attestation.h"
+#include "fleet/trust/forecast.h"
+
+/* Whether the registers fix a boot by GRUB's commands and files, and not by a kernel image. */
+bool admission_is_grub(const struct tpm_pcrs *pcrs);
+/* Makes room for n more entries, which the next two functions need. */
+void admission_reserve(struct arena *a, struct tpm_policy *p, size_t n);
+/* Adds the entry, as a private one for that TPM unless owner is NULL. Only the newest entries of
+ * GRUB keep their events. */
+void admission_insert(struct tpm_policy *p, struct tpm_release entry, const uint8_t *owner);
+/* Adds the next boot of a machine whose present one fits the policy. A worker's entry is private.
+ * The machine loses its private entries for any other boots, except those with a not_after. Returns
+ * 1, 0 if the policy has that boot already, ERR_PERMISSION_DENIED or ERR_CONFIG. */
+int admission_add_forecast(struct tpm_policy *p, const struct claim *present, enum role role,
+                           const struct forecast *next, int64_t now_s, struct err *e);
 
 /* Decides about the entry `added` for a machine whose registers are `boot`. Its name may be NULL.
- * exact: the user has chosen its PCRs, so an entry with others does not serve in its place. Returns
- * 1 if it is to be added, with its not_after set; 0 if the machine fits an entry, which is copied
- * to it; or ERR_CONFIG if it proves nothing or would bring back a release that has ended at now_s.
+ * ek is as for tpm_release_holds_for. exact: the user has chosen its PCRs, so an entry with others
+ * does not serve in its place. Returns 1 if it is to be added, with its not_after set; 0 if the
+ * machine fits an entry, which is copied to it; or ERR_CONFIG if it proves nothing or would bring
+ * back a release that has ended at now_s.
  */
-int admission_learn(const struct tpm_policy *p, const struct tpm_pcrs *boot, bool exact,
-                    struct tpm_release *added, int64_t now_s, struct err *e);
+int admission_learn(const struct tpm_policy *p, const uint8_t *ek, const struct tpm_pcrs *boot,
+                    bool exact, struct tpm_release *added, int64_t now_s, struct err *e);
 /* Returns 0, or ERR_CONFIG with a warning if the entry admits more than it seems to. */
 int admission_review(const struct tpm_policy *p, const struct tpm_release *entry, struct err *e);
 /* Adds an entry for `next` for each one that the policy has for `last` and that has not ended at

@@ -4,7 +4,9 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
+#include "base/utf8.h"
 #include "crypto/signature.h"
+#include "crypto/x509/read.h"
 
 #define CONNECT_MS 10000
 /* A server that sends less than this for so long has stalled. */
@@ -92,8 +94,11 @@ static int verify(struct fleet *f, const char *source, const char *key_file, str
 
     if (r < 0)
         return r;
-    if (pkey_read_public_pem(slice_str(pem), &key) < 0)
-        return err_say(e, ERR_MALFORMED, "%s has no public key in PEM", key_file);
+    const struct slice blocks = utf8_skip_mark(slice_str(pem));
+    cleanup_x509 X509 *cert = x509_read_pem(blocks);
+    key = cert ? X509_get_pubkey(cert) : NULL;
+    if (!key && pkey_read_public_pem(blocks, &key) < 0)
+        return err_say(e, ERR_MALFORMED, "%s has no public key or certificate in PEM", key_file);
     if (!signature_verifies(key, EVP_sha256(), text, buf_slice(&signature)))
         return err_say(e, ERR_NOT_TRUSTED,
                        RELEASE_MANIFEST " has been changed, or was signed with another key than "

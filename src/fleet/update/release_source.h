@@ -16,8 +16,9 @@
 int release_source_download(struct http_download *d, const struct http_redirect_rules *redirects,
                             struct err *e);
 bool release_source_is_url(const char *source);
-/* Reads the manifest, and verifies it with the public key in key_file unless that is NULL. Returns
- * 0, a negated errno, ERR_MALFORMED, ERR_NOT_TRUSTED, or what http_download_run does. */
+/* Reads the manifest, and verifies it with the public key or certificate in key_file unless that is
+ * NULL. Returns 0, a negated errno, ERR_MALFORMED, ERR_NOT_TRUSTED, or what http_download_run does.
+ */
 int release_source_manifest(struct fleet *f, const char *source, const char *key_file,
                             struct release *ret, struct err *e);
 

@@ -188,10 +188,10 @@ static void learning_never_outlasts_an_end(void **state)
         struct err e = {0};
         early.pcrs.mask = cases[i].chosen ?: USUAL | BIT(8);
         struct tpm_release late = early;
-        assert_int_equal(admission_learn(&p, &pcrs, cases[i].chosen, &early, 99, &e),
+        assert_int_equal(admission_learn(&p, NULL, &pcrs, cases[i].chosen, &early, 99, &e),
                          cases[i].result);
         assert_int_equal(early.not_after_s, cases[i].refusal ? 99 : 0);
-        assert_int_equal(admission_learn(&p, &pcrs, cases[i].chosen, &late, 100, &e),
+        assert_int_equal(admission_learn(&p, NULL, &pcrs, cases[i].chosen, &late, 100, &e),
                          cases[i].refusal ? ERR_CONFIG : cases[i].result);
         assert_non_null(strstr(e.msg, cases[i].refusal ?: ""));
     }
@@ -227,9 +227,56 @@ static void grub_needs_its_initrd(void **state)
     assert_int_equal(admission_review(&p, &entry, &e), 0);
 }
 
+static void a_forecast_changes_only_what_its_machine_may(void **state)
+{
+    static const struct {
+        const char *name;
+        enum role role;
+        bool new_version;
+        uint32_t mask;
+        uint8_t image;
+        int64_t now_s;
+        int result;
+        int64_t end_s;
+    } cases[] = {
+        {"linux-3", ROLE_WORKER, true, 0xb11, 0, 60, 1, 0},
+        {"linux-3", ROLE_SERVER, true, 0xb11, 0, 60, 1, 0},
+        {"linux-2", ROLE_WORKER, false, 0xb11, 0, 60, 1, 100},
+        {"linux-1", ROLE_WORKER, true, 0xb11, 0, 40, 1, 50},
+        {"linux-1", ROLE_WORKER, true, 0xb11, 0, 60, ERR_CONFIG},
+        {"linux-3", ROLE_WORKER, true, 0xb11, 0, 101, ERR_PERMISSION_DENIED},
+        {"linux-3", ROLE_WORKER, true, 0x011, 0, 60, ERR_CONFIG},
+        {"linux-3", ROLE_WORKER, true, 0xb11, 1, 60, ERR_CONFIG},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct claim present = {
+            .pcrs = {TPM_POLICY_PCRS,
+                     {{7}, [4] = {2}, [8] = {2}, [9] = {2}, [11] = {cases[i].image}}},
+            {0xaa}};
+        const struct forecast next = {
+            cases[i].name, .new_version = cases[i].new_version,
+            .pcrs = {FORECAST_PCRS, {{3}, [4] = {3}, [8] = {3}, [9] = {3}}}};
+        struct tpm_release entries[3] = {{"linux-1", 50, {0x10, {[4] = {1}}}},
+                                         {"present", 100, present.pcrs}};
+        struct tpm_policy p = {.releases = entries, .n_releases = 2};
+        entries[1].pcrs.mask = cases[i].mask;
+        assert_int_equal(admission_add_forecast(&p, &present, cases[i].role, &next, cases[i].now_s,
+                                                &(struct err){0}),
+                         cases[i].result);
+        assert_int_equal(p.n_releases, 2 + (cases[i].result > 0));
+        if (cases[i].result < 0)
+            continue;
+        assert_int_equal(entries[2].not_after_s, cases[i].end_s);
+        assert_int_equal(entries[2].is_private, cases[i].role == ROLE_WORKER);
+        assert_int_equal(tpm_pcrs_differing(&entries[2].pcrs, &present.pcrs), FORECAST_PCRS);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_forecast_changes_only_what_its_machine_may),
         cmocka_unit_test(the_next_release_fits_before_it_has_booted),
         cmocka_unit_test(one_model_without_the_release_is_not_covered),
         cmocka_unit_test(an_entry_that_has_ended_gets_no_successor_but_can_be_left),

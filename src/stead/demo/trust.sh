@@ -238,7 +238,7 @@ scene_admission() {
     must "the release is made" make_release $NEW
     check "the fleet would not take it yet" fails show a "stead update start $WEB/$NEW"
     check "because of the policy" answer_has policy
-    must "it is admitted" show office "stead trust admit policy.json www/$NEW --from www/$OLD"
+    must "it is admitted" show office "stead trust admit policy.json www/$NEW --from www/$OLD --key company.pem"
     must "the policy is applied" sign_and_apply
 }
 

@@ -179,15 +179,31 @@ static int advise(int r, struct err *e)
     return err_say(e, r, "%s. If you know why and trust the machine, " TPM_SEAL_ADVICE, e->msg);
 }
 
+/* Without PCR 4, only Secure Boot limits what may start. Its variable has four bytes of attributes
+ * before the value, and a machine that does not show it gets no warning. */
+static int check_secure_boot(uint32_t mask, struct err *e)
+{
+    const char *path = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
+    const size_t size = 5, loader_pcr = 4;
+    cleanup_buf struct buf variable = {0};
+
+    if (!mask || mask >> loader_pcr & 1 || read_file(path, size, &variable, e) < 0 ||
+        variable.n != size || variable.p[size - 1])
+        return 0;
+    return err_say(e, ERR_CONFIG, "Secure Boot is off; enable it, or add 4 to the setting pcrs");
+}
+
 /* The TPM gives the key to every release that was signed, and not only to the one that runs.
  * Refusing to unseal would not take the key from any of them. */
 static void warn_if_unmeasured(const struct machine *m)
 {
     struct err why = {0};
-    int r = tpm_pcrs_check_measured(&m->pcrs, m->binding.pcrs.mask, &why);
+    int r = tpm_pcrs_check_measured(&m->pcrs, m->binding.pcrs.mask, &why)
+                ?: check_secure_boot(m->binding.pcrs.mask, &why);
 
     for (size_t i = 0; r == 0 && i < m->policy.n_releases; i++)
-        r = tpm_release_check_measured(&m->policy.releases[i], &why);
+        r = tpm_release_check_measured(&m->policy.releases[i], &why)
+                ?: tpm_release_check_loader(&m->policy.releases[i], &why);
     if (r < 0)
         log_warn("seal", "the TPM may give the root key to other systems",
                  LOG_STR("reason", why.msg));

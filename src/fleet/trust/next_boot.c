@@ -1,0 +1,124 @@
+#include "fleet/trust/next_boot.h"
+
+#include "base/file.h"
+#include "fleet/client/api.h"
+#include "fleet/trust/policy_file.h"
+#include "fleet/trust/trust.h"
+#include "fleet/update/admission.h"
+
+#define BOOT_DIR "/boot"
+/* An initrd with all drivers and their firmware has some 200 MB. */
+#define BOOT_FILE_MAX ((size_t)1024 * 1024 * 1024)
+
+struct files {
+    const char *dir;
+    struct buf last;
+};
+
+static int read_file(void *ctx, const char *path, struct slice *ret, struct err *e)
+{
+    struct files *files = ctx;
+    cleanup_free char *whole = xasprintf("%s%s", files->dir, path);
+
+    files->last.n = 0;
+    const int r = file_read(AT_FDCWD, whole, &files->last);
+    *ret = buf_slice(&files->last);
+    return r < 0 ? err_set(e, r, "read %s", whole) : 0;
+}
+
+int next_boot_forecast(struct fleet *f, const char *dir, const struct tpm_eventlog *log,
+                       const struct tpm_pcrs *present, struct forecast *ret, struct err *e)
+{
+    struct files files = {dir, {.max = BOOT_FILE_MAX}};
+    const int r =
+        tpm_eventlog_differing(log, present) & FORECAST_PCRS
+            ? err_say(e, ERR_CONFIG, "the event log does not give the TPM's PCR 4, 8 and 9")
+            : forecast_make(&f->a, log, read_file, &files, ret, e);
+
+    buf_deinit(&files.last);
+    return r < 0 ? err_wrap(e, ERR_CONFIG, "the next boot cannot be predicted") : 0;
+}
+
+static int forecast_own(struct fleet *f, const struct claim *own, struct forecast *ret,
+                        struct err *e)
+{
+    struct tpm_eventlog log;
+
+    return policy_file_read_log(f, NULL, TPM_EVENTLOG_FILE, &log, e)
+               ?: next_boot_forecast(f, BOOT_DIR, &log, &own->pcrs, ret, e);
+}
+
+static struct slice subject_of(struct arena *a, const struct json *forecast)
+{
+    return slice_str(
+        text_fmt(a, "next-boot %s", forecast ? text_copy(a, json_text(a, forecast)) : ""));
+}
+
+int next_boot_prove(struct fleet *f, const struct json *challenge, struct json **ret, struct err *e)
+{
+    struct forecast next;
+    struct claim own;
+    int r = prover_claim(f, NULL, &own, e) ?: forecast_own(f, &own, &next, e);
+
+    if (r != 0)
+        return r;
+    struct json *forecast = forecast_json(&f->a, &next);
+    r = prover_respond(f, &own, challenge, subject_of(&f->a, forecast), ret, e);
+    if (r == 0)
+        json_set_cstr(*ret, "forecast", forecast);
+    return r;
+}
+
+int next_boot_ask(struct fleet *f, const struct machine *m, struct json **ret, struct err *e)
+{
+    const unsigned timeout_ms = CHALLENGE_TTL_S * 1000;
+    struct json *challenge = NULL;
+    struct claim claim;
+    int r =
+        api_call(f, m, "/v1/claim", NULL, timeout_ms, ret, e) ?: claim_read(&f->a, *ret, &claim, e);
+
+    if (r != 0 || !admission_is_grub(&claim.pcrs))
+        return r;
+    r = trust_challenge(&f->a, *ret, &challenge, e)
+            ?: api_call(f, m, NEXT_BOOT_ROUTE, challenge, timeout_ms, ret, e);
+    if (r != 0)
+        return r == ERR_UNIMPLEMENTED ? err_say(e, r, "its stead is too old: upgrade it") : r;
+    const struct purpose purpose = {m->key, subject_of(&f->a, json_get(*ret, "forecast"))};
+    return trust_verify(f, *ret, &purpose, &claim, e);
+}
+
+int next_boot_judge(struct fleet *f, const struct claim *claim, struct err *e)
+{
+    const struct tpm_release *entry;
+    struct tpm_policy policy;
+
+    return trust_read_policy(f, &policy, e)
+               ?: tpm_policy_match(&policy, claim->ek_hash, &claim->pcrs, fleet_now_s(), &entry, e);
+}
+
+int next_boot_check(struct fleet *f, struct err *e)
+{
+    struct forecast next = {0};
+    struct claim claim;
+
+    if (!f->roster.settings.trust.required)
+        return 0;
+    int r = prover_claim(f, NULL, &claim, e);
+    if (r == 0 && admission_is_grub(&claim.pcrs))
+        r = forecast_own(f, &claim, &next, e);
+    /* A reboot may be just what a TPM needs, and only a reboot shows what cannot be predicted. */
+    if (r < 0)
+        fprintf(stderr, "Warning: the policy may refuse the next boot: %s.\n", e->msg);
+    if (r < 0 || !tpm_pcrs_differing(&next.pcrs, &claim.pcrs))
+        return 0;
+    claim.pcrs = forecast_apply(&next, &claim.pcrs);
+    r = f->self.role == ROLE_SERVER
+            ? next_boot_judge(f, &claim, e)
+            : api_call_servers(f, NEXT_BOOT_CHECK_ROUTE, claim_json(&f->a, &claim), NULL, e);
+    if (r == ERR_PERMISSION_DENIED)
+        return err_say(e, r,
+                       "the policy lacks this machine's next boot, with %s: type 'stead trust "
+                       "collect' on a server, and sign and apply the result",
+                       next.name);
+    return r == ERR_UNIMPLEMENTED ? 0 : r;
+}
