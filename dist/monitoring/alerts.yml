@@ -27,6 +27,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "The periodic work of the agent at {{ $labels.instance }} fails."}
+      - alert: FleetMachinesUnattested
+        expr: max without (instance) (stead_fleet_machines_unattested) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "Machines fail the servers' attestation. 'stead status' names them."}
       # They are renewed when two thirds of their life are left.
       - alert: FleetCertificatesNotRenewed
         expr: min without (identity) (stead_fleet_certificate_expiry_timestamp_seconds) - time() < stead_fleet_certificate_ttl_seconds / 3

@@ -42,9 +42,14 @@ def found(machines, servers="abc", workers="w", options=()):
 
 @contextlib.contextmanager
 def machines_with_tpms(*names, certified=True):
-    """New machines. Each has a software TPM as `tpm`, which has measured a boot. One that no maker has certified is quicker to make."""
-    with Machines() as machines, contextlib.ExitStack() as chips:
-        booted = machines.boot_all(*names)
+    with Machines() as machines, tpms(machines.boot_all(*names), certified) as booted:
+        yield booted
+
+
+@contextlib.contextmanager
+def tpms(booted, certified=True):
+    """Gives each machine a software TPM as `tpm`, which has measured a boot. One that no maker has certified is quicker to make."""
+    with contextlib.ExitStack() as chips:
         for machine in booted:
             machine.tpm = chips.enter_context(Swtpm(maker().chip(machine.name) if certified else None))
             machine.tpm.path = machine.root / "var/lib/tpm.sock"
@@ -53,6 +58,16 @@ def machines_with_tpms(*names, certified=True):
                 machine.tpm.tool("createek", "-c", "0x81010001")
             machine.sh("ln -s /var/lib/tpm.sock /etc/stead/tpm")
         yield booted
+
+
+def admit(server, release, *machines):
+    """Applies a policy that also has these machines as they are now, in either role. The server keeps it, and its key."""
+    server.sh("test -e key || openssl genpkey -algorithm EC -pkeyopt group:P-256 -out key; openssl pkey -in key -pubout -out public")
+    policy = server.sh("test ! -e policy || cat policy")
+    for machine in machines:
+        policy = machine.sh(f"cat >policy; test -s policy || rm policy; stead trust learn policy --role server --release {release} >&2; cat policy",
+                            stdin=policy)
+    server.sh("cat >policy; stead trust sign policy --key key; stead trust apply policy --key public", stdin=policy)
 
 
 def wait_ready(*machines):

@@ -25,6 +25,7 @@ CASES = {
     "FleetAgentDown": (10, {'up{job="fleet"}': "0x30|0x5 1x30"}),
     "FleetMachineNotReady": (10, {"stead_fleet_ready": "0x30|0x5 1x30"}),
     "FleetRoundsFailing": (10, {"stead_fleet_round_failing": "1x30|1x5 0x30"}),
+    "FleetMachinesUnattested": (2, {"stead_fleet_machines_unattested": "1x30|1 1 0x30"}),
     "FleetCertificatesNotRenewed": (1, {'stead_fleet_certificate_expiry_timestamp_seconds{identity="client"}': f"{2 * 86400}x30|{4 * 86400}x30",
                                         'stead_fleet_certificate_expiry_timestamp_seconds{identity="etcd"}': f"{360 * 86400}x30|{360 * 86400}x30",
                                         "stead_fleet_certificate_ttl_seconds": f"{9 * 86400}x30|{9 * 86400}x30"}),

@@ -19,6 +19,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/core/verdict.h"
 #include "fleet/network/listeners.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/usage_file.h"
@@ -40,9 +41,10 @@ static bool takes_vault_clients(const struct machine *m)
     return !m->sealed && !m->removing;
 }
 
-static bool stays(const struct machine *m)
+/* The API server of a suspended server cannot have Secrets decrypted. */
+static bool takes_kubernetes_clients(const struct machine *m)
 {
-    return !m->removing;
+    return !m->removing && !machine_is_suspended(m);
 }
 
 static bool is_any(const struct machine *m)
@@ -70,7 +72,7 @@ static void aim_proxies(struct agent *agent)
 
     aim(&agent->etcd, roster, PORT_ETCD, takes_etcd_clients);
     aim(&agent->vault, roster, PORT_VAULT, takes_vault_clients);
-    aim(&agent->kubernetes, roster, PORT_KUBE_API, stays);
+    aim(&agent->kubernetes, roster, PORT_KUBE_API, takes_kubernetes_clients);
     /* A server's own refusal tells a client more than a closed connection. */
     if (agent->etcd.conf.nendpoints == 0)
         aim(&agent->etcd, roster, PORT_ETCD, is_any);
@@ -91,6 +93,7 @@ static int load(struct agent *agent, struct err *e)
         return r;
     agent->view = fresh;
     aim_proxies(agent);
+    agent_read_verdict(agent);
     return 0;
 }
 

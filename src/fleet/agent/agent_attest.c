@@ -3,6 +3,7 @@
 
 #include "base/rng.h"
 #include "fleet/agent/reconcile.h"
+#include "fleet/core/verdict.h"
 #include "fleet/pki/ca.h"
 
 /* A machine that is refused leaves its TPM to others most of the time. */
@@ -63,9 +64,19 @@ static void done(struct pool_job *work)
         at->passed_serial = at->serial;
 }
 
+void agent_read_verdict(struct agent *agent)
+{
+    struct fleet *f = &agent->view;
+    const struct machine *own = roster_find_key(&f->roster, f->self.key) ?: &f->self;
+    const struct tally tally = verdict_tally(&f->roster);
+
+    agent->attester.verdict = verdict_problem(&f->a, &tally, own);
+}
+
 bool agent_is_refused(const struct agent *agent)
 {
-    return agent->view.roster.settings.trust.required && agent->attester.refusal.code;
+    return *agent->attester.verdict ||
+           (agent->view.roster.settings.trust.required && agent->attester.refusal.code);
 }
 
 const char *agent_unattested(const struct agent *agent)
@@ -73,6 +84,8 @@ const char *agent_unattested(const struct agent *agent)
     const struct settings_trust *trust = &agent->view.roster.settings.trust;
     const struct attester *at = &agent->attester;
 
+    if (*at->verdict)
+        return at->verdict;
     if (agent_is_refused(agent))
         return at->refusal.msg;
     if (!trust->required || at->passed_serial == trust->serial)

@@ -33,7 +33,8 @@ struct attester {
     int64_t serial, passed_serial; /* Of the policy, or 0 since the agent's start. */
     uint64_t pause_ms, next_ms;    /* The pause is 0 unless the last task has failed. */
     struct err problem, unsealing; /* The failures of the last task. */
-    struct err refusal; /* The last problem that was no outage. Only a success ends it. */
+    struct err refusal;  /* The last problem that was no outage. Only a success ends it. */
+    const char *verdict; /* Why the servers hold this machine unattested, or "". It is in `view`. */
     bool sealed, running;
 };
 
@@ -74,10 +75,12 @@ void agent_hurry(struct agent *agent);
 /* Starts a task that attests this machine, unseals its vault if that is sealed, and renews its
  * certificates, if one is due. */
 void agent_attest(struct agent *agent, bool sealed);
+/* Takes the servers' verdict on this machine from a new view. */
+void agent_read_verdict(struct agent *agent);
 /* Returns "" if this agent has been attested under the present policy or need not be, and otherwise
  * why not. */
 const char *agent_unattested(const struct agent *agent);
-/* Whether that reason is a refusal or a failure of the TPM, which waiting does not end. */
+/* Whether that reason is the servers' verdict, a refusal or a failure of the TPM. */
 bool agent_is_refused(const struct agent *agent);
 /* The check of etcd's proxy, which passes only members of the fleet's own cluster. */
 void agent_check_etcd(void *agent, const char *address, struct tcp_proxy_check *check);

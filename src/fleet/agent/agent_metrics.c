@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "fleet/core/identity.h"
+#include "fleet/core/verdict.h"
 #include "fleet/pki/cert.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
@@ -145,6 +146,16 @@ static void put_backup(struct scrape *s, struct fleet *f)
               json_get_i64(backup, "size", 0));
 }
 
+static void put_verdicts(struct scrape *s, const struct fleet *f)
+{
+    const struct tally tally = verdict_tally(&f->roster);
+
+    put_gauge(s, PREFIX "machines_unattested", "Machines that fail the servers' challenges.",
+              (int64_t)tally.failing);
+    put_gauge(s, PREFIX "machines_suspended", "Machines whose logins are suspended.",
+              (int64_t)tally.suspended);
+}
+
 static void put_update(struct scrape *s, struct fleet *f)
 {
     const struct machine *own = roster_find_key(&f->roster, f->self.key);
@@ -183,8 +194,10 @@ static enum pool_next run(struct pool_job *work)
     put_ready(s, &f);
     if (pods >= 0)
         put_gauge(s, PREFIX "pods", "Pods that run on this machine.", pods);
-    if (f.self.role == ROLE_SERVER)
+    if (f.self.role == ROLE_SERVER) {
         put_backup(s, &f);
+        put_verdicts(s, &f);
+    }
     return POOL_DONE;
 }
 

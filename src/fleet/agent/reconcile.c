@@ -11,6 +11,7 @@
 #include "fleet/config/store.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/round.h"
+#include "fleet/core/verdict.h"
 #include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/kubernetes/secrets.h"
@@ -20,6 +21,7 @@
 #include "fleet/pki/ca.h"
 #include "fleet/remote/logins.h"
 #include "fleet/rights/worker_rights.h"
+#include "fleet/trust/challenger.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/rollout_server.h"
@@ -157,6 +159,11 @@ static int renew(struct round *round, struct err *e)
     return reconcile_certificates(round->f, e);
 }
 
+static int challenge(struct round *round, struct err *e)
+{
+    return challenger_step(round->f, round->sealed, e);
+}
+
 /* The other machines send their requests only to vaults that are unsealed. */
 static int publish_seal(struct round *round, struct err *e)
 {
@@ -243,10 +250,14 @@ static int publish_balancers(struct round *round, struct err *e)
     return balancer_publish(round->f, e);
 }
 
-/* A machine that was removed would otherwise keep the addresses, and serve its last routes. */
+/* A removed machine or a suspended worker would otherwise keep the addresses, and serve its last
+ * routes. */
 static int follow_balancers(struct round *round, struct err *e)
 {
-    if (round->fetched == ERR_USER_NOT_FOUND)
+    const struct machine *own = roster_find_key(&round->f->roster, round->f->self.key);
+
+    if (round->fetched == ERR_USER_NOT_FOUND ||
+        (own && own->role == ROLE_WORKER && machine_is_suspended(own)))
         return balancer_end_vip(round->f, e);
     return round->fetched < 0 ? 0 : balancer_follow(round->f, e);
 }
@@ -274,6 +285,7 @@ static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_CHECK_VAULT] = check_vault,
     [STEP_MIRROR_POLICY] = mirror_policy,
     [STEP_RENEW] = renew,
+    [STEP_CHALLENGE] = challenge,
     [STEP_PUBLISH_SEAL] = publish_seal,
     [STEP_COMPLETE_REMOVALS] = complete_removals,
     [STEP_PROMOTE] = promote,

@@ -10,6 +10,7 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/config/trial.h"
 #include "fleet/core/balancers.h"
+#include "fleet/core/verdict.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/kubernetes/programs.h"
 #include "fleet/kubernetes/secrets.h"
@@ -25,6 +26,7 @@
 #include "fleet/status/probe_pod.h"
 #include "fleet/status/report.h"
 #include "fleet/status/usage_file.h"
+#include "fleet/trust/challenger.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
@@ -35,6 +37,7 @@ static int hello(struct fleet *f, const struct request *rq, struct json **ret, s
     *ret = text_object(rq->a, "ca", f->roster.settings.ca, "role", role_names[f->self.role], NULL);
     json_set_cstr(*ret, "time_s", json_i64(rq->a, fleet_now_s()));
     json_set_cstr(*ret, "attestation", json_bool(rq->a, f->roster.settings.trust.required));
+    json_set_cstr(*ret, TAKES_CHALLENGES, json_bool(rq->a, true));
     return 0;
 }
 
@@ -107,6 +110,14 @@ static int unseal_proof(struct fleet *f, const struct request *rq, struct json *
                ?: prover_respond(f, &own, rq->body, SUBJECT_UNSEAL, ret, e);
 }
 
+static int quote(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    struct claim own;
+
+    return prover_claim(f, NULL, &own, e)
+               ?: prover_respond(f, &own, rq->body, SUBJECT_PERIODIC, ret, e);
+}
+
 static int check_role(const struct machine *m, enum role allowed, struct err *e)
 {
     return m->role == allowed ? 0
@@ -156,6 +167,10 @@ static int check_proof(struct fleet *f, const struct request *rq, struct machine
 
     if (r < 0 && r != ERR_NOT_FOUND)
         return r;
+    /* A repeated admission would grant its logins again. */
+    if (who.invited && machine_is_suspended(&known))
+        return err_say(e, ERR_PERMISSION_DENIED,
+                       "this machine is suspended until its agent passes the servers' challenges");
     if (who.invited && !f->roster.settings.trust.required)
         return 0;
     if (who.invited)
@@ -188,6 +203,7 @@ static int join(struct fleet *f, const struct request *rq, struct json **ret, st
                 ?: role_parse(text_member(rq->a, rq->body, "role"), &m.role, e);
 
     r = r ?: check_proof(f, rq, &m, e) ?: worker_rights_check_join(f, &m, rq->body, e);
+    r = r ?: challenger_check_join(f, rq->body, e);
     if (r == 0 && f->roster.settings.kubernetes.addons &&
         !json_get_bool(rq->body, JOIN_KNOWS_ADDONS, false))
         return err_say(e, ERR_CONFIG,
@@ -354,6 +370,7 @@ static const struct route routes[] = {
     {"/v1/logs", logs_serve, CALLER_SERVER, QUEUE_LOGS},
     {"/v1/login", exchange_serve, CALLER_ANYONE, QUEUE_LOGINS, .servers_only = true},
     {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
+    {QUOTE_ROUTE, quote, CALLER_SERVER, QUEUE_TPM},
     {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},
     {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,
@@ -396,6 +413,8 @@ static int check_caller(const struct route *route, const struct machine *m, cons
         return err_say(e, ERR_USER_NOT_FOUND, "it knows no machine with this key");
     if (route->caller == CALLER_SERVER && m->role != ROLE_SERVER)
         return err_say(e, ERR_PERMISSION_DENIED, "only a server may ask for that");
+    if (route->caller == CALLER_SERVER && !route->attested && machine_is_suspended(m))
+        return err_say(e, ERR_PERMISSION_DENIED, "%s is suspended: use another server", m->name);
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "fleet/core/address.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/core/verdict.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/status/report.h"
 
@@ -86,7 +87,8 @@ int balancer_check_setting(struct fleet *f, const char *key, const char *value, 
 
 static bool is_entitled(const struct fleet *f, const struct machine *m, const struct identity *id)
 {
-    return !m->removing && identity_applies(id, &f->roster.settings, m);
+    return !m->removing && (m->role == ROLE_SERVER || !machine_is_suspended(m)) &&
+           identity_applies(id, &f->roster.settings, m);
 }
 
 /* A fleet that release 0.3 has founded lacks the role. */

@@ -6,6 +6,7 @@
 #include "fleet/core/identity.h"
 #include "fleet/cluster/grants.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/core/verdict.h"
 #include "fleet/kubernetes/secrets.h"
 
 #define DESCRIPTION "made by stead init"
@@ -30,12 +31,12 @@ static const char server_policy[] =
 
 /* A vault that had data before the fleet may have version 1 of kv at secret/, whose paths lack
  * "data/". Version 2 serves nothing at those paths. */
-#define READ_SECRETS(dir)                                                                          \
-    "path \"secret/data/" dir "/*\" { capabilities = [\"read\"] }\n"                               \
-    "path \"secret/" dir "/*\" { capabilities = [\"read\"] }\n"
+#define SECRETS(dir, capability)                                                                   \
+    "path \"secret/data/" dir "/*\" { capabilities = [\"" capability "\"] }\n"                     \
+    "path \"secret/" dir "/*\" { capabilities = [\"" capability "\"] }\n"
 
 /* What every machine may do. The operator adds to it. */
-static const char machines_policy[] = READ_SECRETS("shared");
+static const char machines_policy[] = SECRETS("shared", "read");
 
 static const struct mount {
     const char *path, *type;
@@ -156,12 +157,18 @@ int access_set_up_kubernetes(struct fleet *f, struct err *e)
     return r;
 }
 
+static bool is_suspended(const struct identity *id, const struct machine *m)
+{
+    return machine_is_suspended(m) &&
+           (id->suspendable || (m->role == ROLE_WORKER && id == identity_find("vulcand")));
+}
+
 int access_grant_etcd(struct fleet *f, const struct machine *m, struct err *e)
 {
     int r = 0;
 
     for (const struct identity *id = identities; r == 0 && id->name; id++)
-        if (id->etcd_role && identity_applies(id, &f->roster.settings, m))
+        if (id->etcd_role && identity_applies(id, &f->roster.settings, m) && !is_suspended(id, m))
             r = etcd_add_user(f, identity_common_name(&f->a, id, m), identity_etcd_role(id, m), e);
     return r;
 }
@@ -173,11 +180,19 @@ static const char *own_policy(struct fleet *f, const struct machine *m)
     return text_fmt(&f->a, "stead-machine-%s.%.8s", m->name, m->key);
 }
 
+static int put_own_policy(struct fleet *f, const struct machine *m, struct err *e)
+{
+    const char *policy = machine_is_suspended(m)
+                             ? SECRETS("shared", "deny")
+                             : text_fmt(&f->a, SECRETS("machines/%s", "read"), m->name, m->name);
+
+    return put_policy(f, own_policy(f, m), policy, e);
+}
+
 int access_grant_vault(struct fleet *f, const struct machine *m, const char *cert, struct err *e)
 {
     struct arena *a = &f->a;
     const char *own = own_policy(f, m);
-    const char *policy = text_fmt(a, READ_SECRETS("machines/%s"), m->name, m->name);
     const struct json *as_machine =
         text_object(a, "certificate", cert, "allowed_common_names", m->name, "token_policies",
                     text_fmt(a, "stead-machines,%s", own), "token_period", "1h", NULL);
@@ -185,7 +200,7 @@ int access_grant_vault(struct fleet *f, const struct machine *m, const char *cer
     const struct json *as_server =
         text_object(a, "certificate", cert, "allowed_common_names", m->name, "token_policies",
                     "stead-server", "token_type", "batch", "token_ttl", "10m", NULL);
-    int r = put_policy(f, own, policy, e);
+    int r = put_own_policy(f, m, e);
 
     r = r
             ?: vault_call(f, "POST", text_fmt(a, VAULT_AUTH "/certs/%s", m->name), as_machine, NULL,
@@ -221,4 +236,41 @@ int access_revoke(struct fleet *f, const struct machine *m, struct err *e)
         r = registry_check_not_replaced(f, m, e)
                 ?: vault_call(f, "DELETE", paths[i], NULL, NULL, e);
     return r ?: access_revoke_etcd(f, m, e);
+}
+
+static int remove_users(struct fleet *f, const struct machine *m, bool all, struct err *e)
+{
+    int r = 0;
+
+    for (const struct identity *id = identities; r == 0 && id->name; id++)
+        if (id->etcd_role && (all || is_suspended(id, m)))
+            r = etcd_remove_user(f, identity_common_name(&f->a, id, m), e);
+    return r;
+}
+
+int access_enforce_etcd(struct fleet *f, const struct machine *m, struct err *e)
+{
+    if (machine_is_suspended(m))
+        return remove_users(f, m, false, e);
+    const int r = access_grant_etcd(f, m, e) ?: registry_check_member(f, m, e);
+    /* Another server may have removed the machine meanwhile. */
+    return r == ERR_USER_NOT_FOUND ? remove_users(f, m, true, e) : r;
+}
+
+/* Only a login itself has the machine's certificate, so it stays, and asks for a name that no
+ * machine can have. */
+int access_enforce_vault(struct fleet *f, const struct machine *m, struct err *e)
+{
+    struct arena *a = &f->a;
+    const struct json *change = text_object(
+        a, "allowed_common_names", machine_is_suspended(m) ? "(suspended)" : m->name, NULL);
+    const char *as_server = text_fmt(a, "server.%s", m->name);
+    struct json *list = NULL;
+    int r = vault_call(f, "GET", VAULT_AUTH "/certs/?list=true", NULL, &list, e);
+
+    json_each (login, json_get(json_get(list, "data"), "keys"))
+        if (r == 0 && (slice_eq_str(login->text, m->name) || slice_eq_str(login->text, as_server)))
+            r = vault_call(f, "POST", text_fmt(a, VAULT_AUTH "/certs/%.*s", SLICE_ARG(login->text)),
+                           change, NULL, e);
+    return r ?: put_own_policy(f, m, e);
 }

@@ -24,7 +24,7 @@ int access_add_pki_role(struct fleet *f, const struct identity *id, const char *
 int access_check_mounts(const struct fleet *f, const struct json *engines,
                         const struct json *methods, struct err *e);
 
-/* Makes a user in etcd for each of the machine's identities. */
+/* Makes a user in etcd for each of the machine's identities that is not suspended. */
 int access_grant_etcd(struct fleet *f, const struct machine *m, struct err *e);
 /* Lets the machine log in to vault with the certificate of its MACHINE_FILE, which is PEM. */
 int access_grant_vault(struct fleet *f, const struct machine *m, const char *cert, struct err *e);
@@ -33,5 +33,10 @@ int access_grant_vault(struct fleet *f, const struct machine *m, const char *cer
 int access_revoke(struct fleet *f, const struct machine *m, struct err *e);
 /* Removes only its users in etcd, which works also when that is full. */
 int access_revoke_etcd(struct fleet *f, const struct machine *m, struct err *e);
+
+/* Both suspend or restore the machine's logins, as its record says (core/verdict.h). Its tokens
+ * lose the secrets that the fleet has granted, and cannot be renewed. */
+int access_enforce_etcd(struct fleet *f, const struct machine *m, struct err *e);
+int access_enforce_vault(struct fleet *f, const struct machine *m, struct err *e);
 
 #endif

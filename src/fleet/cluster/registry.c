@@ -80,9 +80,10 @@ int registry_refresh(struct fleet *f, struct members *ret_members, struct err *e
     int r = etcd_connect(f, &kv, e) ?: etcd_members(f, &members, e);
     r = r ?: kv_list(kv, SLICE_LIT(REGISTRY_PREFIX), &keys, e);
     if (r == ERR_PERMISSION_DENIED)
-        return err_say(e, r,
-                       "%s; 'stead status' on another server shows whether this one was removed",
-                       e->msg);
+        return err_say(
+            e, r,
+            "%s; 'stead status' on another server shows whether this one was removed or suspended",
+            e->msg);
     r = r ?: read_roster(f, &keys, &roster, e);
     if (r < 0)
         return r;
@@ -135,6 +136,16 @@ int registry_check_not_replaced(struct fleet *f, const struct machine *m, struct
     if (r == 0 && strcmp(now.key, m->key) != 0)
         return err_say(e, ERR_NOT_FOUND, "%s has been replaced meanwhile", m->name);
     return r == ERR_NOT_FOUND ? 0 : r;
+}
+
+int registry_check_member(struct fleet *f, const struct machine *m, struct err *e)
+{
+    struct machine now = *m;
+    const int r = registry_get_machine(f, m->name, &now, e);
+
+    if (r == ERR_NOT_FOUND || (r == 0 && (now.removing || strcmp(now.key, m->key) != 0)))
+        return err_say(e, ERR_USER_NOT_FOUND, "%s has been removed meanwhile", m->name);
+    return r;
 }
 
 static int write_result(int r, struct slice key, struct err *e)
@@ -214,6 +225,17 @@ int registry_put_machine_if(struct fleet *f, struct machine *m, const struct mac
                             struct err *e)
 {
     return put_machine_if(f, m, etcd_is_unchanged(machine_key(f, other->name), other->revision), e);
+}
+
+int registry_put_machine_alone(struct fleet *f, struct machine *m, struct err *e)
+{
+    Etcdserverpb__Compare none_changed = etcd_is_unchanged(SLICE_LIT(MACHINE_PREFIX), 0);
+
+    none_changed.range_end = PB_BYTES(SLICE_LIT(MACHINE_PREFIX "\xff"));
+    none_changed.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__LESS;
+    roster_each (known, &f->roster)
+        none_changed.mod_revision = MAX(none_changed.mod_revision, known->revision + 1);
+    return put_machine_if(f, m, none_changed, e);
 }
 
 /* A TPM's key names the last machine that has had it, and counts only while that machine's record

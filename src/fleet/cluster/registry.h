@@ -25,6 +25,8 @@ int registry_get_machine(struct fleet *f, const char *name, struct machine *ret,
  * each request that deletes something by that name, because another server may have completed it.
  */
 int registry_check_not_replaced(struct fleet *f, const struct machine *m, struct err *e);
+/* Returns ERR_USER_NOT_FOUND if m has been removed, or its removal has begun. */
+int registry_check_member(struct fleet *f, const struct machine *m, struct err *e);
 
 /* With a revision of 0, these create the key. They store the new revision. */
 int registry_put_settings(struct fleet *f, struct settings *s, struct err *e);
@@ -32,6 +34,8 @@ int registry_put_machine(struct fleet *f, struct machine *m, struct err *e);
 /* Writes m only if the machine `other` too is still as it was read. */
 int registry_put_machine_if(struct fleet *f, struct machine *m, const struct machine *other,
                             struct err *e);
+/* Writes m only if no machine has been written since registry_refresh. */
+int registry_put_machine_alone(struct fleet *f, struct machine *m, struct err *e);
 /* Creates m only if no machine has been added since registry_refresh, so that what was checked
  * against f->roster still holds when another server admits one at the same time. */
 int registry_add_machine(struct fleet *f, struct machine *m, struct err *e);

@@ -10,8 +10,10 @@
 #include "fleet/config/files.h"
 #include "fleet/config/store.h"
 #include "fleet/config/trial.h"
+#include "fleet/core/verdict.h"
 #include "fleet/remote/run.h"
 #include "fleet/rights/worker_rights.h"
+#include "fleet/trust/challenger.h"
 
 #define DEFAULT_TIMEOUT_S 120
 #define SUBCOMMANDS       "set|unset|get|list|apply"
@@ -154,6 +156,8 @@ static int run_change(struct fleet *f, const void *options, char **args, struct 
     r = r ?: registry_refresh(f, NULL, e);
     if (r == 0 && c.value && strcmp(c.key, WORKER_RIGHTS) == 0)
         r = worker_rights_check_fleet(f, c.value, e);
+    if (r == 0 && c.value && strcmp(c.key, SUSPEND_KEY) == 0)
+        r = challenger_check_fleet(f, e);
     if (r == 0 && c.value)
         r = balancer_check_setting(f, c.key, c.value, e);
     if (r < 0)

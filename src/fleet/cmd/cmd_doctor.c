@@ -143,7 +143,7 @@ static bool check_health(struct doctor *d)
             doctor_problem(d, "'journalctl -u stead-vault' has the cause.",
                            "vault would not unseal by itself after a restart");
         const struct slice unattested = json_get_str(r->json, "attestation_problem");
-        if (why.n && unattested.n)
+        if (unattested.n && (why.n || json_get_bool(r->json, "attestation_refused", false)))
             doctor_problem(d,
                            "Certificates need a quote that fits the policy: 'stead trust check "
                            "POLICY' compares this machine with it.",

@@ -7,6 +7,7 @@
 #include "fleet/config/service_keys.h"
 #include "fleet/core/balancers.h"
 #include "fleet/core/names.h"
+#include "fleet/core/verdict.h"
 #include "fleet/core/window.h"
 #include "fleet/monitor/webhook.h"
 #include "fleet/rights/worker_rights.h"
@@ -21,6 +22,7 @@ const struct config_key config_keys[] = {
     {WINDOW_KEY, "when reboots, upgrades and updates may begin, in UTC: \"Sat 02:00 4h\"", check_window, .by_role = true},
     {NAMES_KEY, "further DNS names and addresses in the servers' certificates", names_check},
     {WORKER_RIGHTS, "which names, backends and subnets a worker may change: own or shared", worker_rights_check},
+    {SUSPEND_KEY, "how long a machine keeps its logins without a required attestation: 1h", verdict_check_setting},
     {FLOATING_KEY, "addresses that move to a healthy load balancer", balancers_check_addresses},
     {POOL_KEY, "addresses for Services of the type LoadBalancer", balancers_check_pool},
     {BALANCERS_KEY, "the workers that run vulcand too", balancers_check_names},

@@ -37,6 +37,9 @@ struct identity {
     /* It lasts a year, because each renewal ends the streams of `kubectl exec`. One that serves is
      * no good to a client, so a removed worker gains nothing from it. */
     bool yearly;
+    /* A suspended machine loses this user in etcd. The others keep its pods' subnet and names, and
+     * a server's services for other machines. */
+    bool suspendable;
 };
 
 struct etcd_right {

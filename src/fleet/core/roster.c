@@ -160,8 +160,7 @@ int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct er
     return 0;
 }
 
-/* Returns the object that obj has under that name, which is added if need be. */
-static struct json *part_of(struct arena *a, struct json *obj, const char *name)
+struct json *roster_part(struct arena *a, struct json *obj, const char *name)
 {
     const struct json *known = json_get(obj, name);
 
@@ -184,7 +183,7 @@ struct json *machine_json(struct arena *a, const struct machine *m)
     json_set_cstr(obj, "sealed", json_bool(a, m->sealed));
     json_remove(obj, SLICE_LIT("voter"));
     if (m->tpm.ek) {
-        struct json *part = part_of(a, obj, "tpm");
+        struct json *part = roster_part(a, obj, "tpm");
         json_set_cstr(part, "ek", json_cstr(a, m->tpm.ek));
         json_set_cstr(part, "release", json_cstr(a, m->tpm.release));
         json_set_cstr(part, "since_s", json_i64(a, m->tpm.since_s));
@@ -213,7 +212,7 @@ struct json *settings_json(struct arena *a, const struct settings *s)
     json_set_cstr(obj, "issuer", json_cstr(a, s->issuer));
     json_set_cstr(obj, "ca", json_cstr(a, s->ca));
     if (settings_have_kubernetes(s)) {
-        struct json *part = part_of(a, obj, "kubernetes");
+        struct json *part = roster_part(a, obj, "kubernetes");
         json_set_cstr(part, "dir", json_cstr(a, s->kubernetes.dir));
         json_set_cstr(part, "ca", json_cstr(a, s->kubernetes.ca));
         json_set_cstr(part, "issuer", json_cstr(a, s->kubernetes.issuer));
@@ -228,7 +227,7 @@ struct json *settings_json(struct arena *a, const struct settings *s)
             json_remove(part, SLICE_LIT("release"));
     }
     if (s->trust.serial) {
-        struct json *part = part_of(a, obj, "trust");
+        struct json *part = roster_part(a, obj, "trust");
         json_set_cstr(part, "serial", json_i64(a, s->trust.serial));
         json_set_cstr(part, "required", json_bool(a, s->trust.required));
         json_set_cstr(part, "digest", json_cstr(a, s->trust.digest));

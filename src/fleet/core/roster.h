@@ -22,7 +22,7 @@ extern const char *const role_names[], *const storage_names[];
 
 struct machine_tpm {
     const char *ek, *release; /* Both are NULL until the machine has been attested. */
-    int64_t since_s, last_s;  /* The times of its first and its latest attestation. */
+    int64_t since_s, last_s;  /* The times of the first and the last quote that it sent unasked. */
 };
 
 struct machine {
@@ -87,6 +87,8 @@ int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct 
 int settings_read(struct arena *a, struct json *obj, struct settings *ret, struct err *e);
 int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct err *e);
 
+/* Returns the object that obj has under that name, which is added if need be. */
+struct json *roster_part(struct arena *a, struct json *obj, const char *name);
 struct json *machine_json(struct arena *a, const struct machine *m);
 struct json *settings_json(struct arena *a, const struct settings *s);
 /* The roster as the viewer may see it. A worker sees only the balancers and itself. */

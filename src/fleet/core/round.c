@@ -13,6 +13,8 @@ const struct rule round_rules[] = {
     {STEP_MIRROR_POLICY, IF_SERVER},
     /* With attestation, another task renews. */
     {STEP_RENEW, .unless = IF_ATTESTED},
+    /* It needs the roster as it was read, so it precedes the steps that write records. */
+    {STEP_CHALLENGE, SERVING | IF_MEMBER},
     {STEP_PUBLISH_SEAL, SERVING},
     {STEP_COMPLETE_REMOVALS, SERVING | IF_UNSEALED},
     {STEP_PROMOTE, SERVING},

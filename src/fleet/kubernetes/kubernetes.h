@@ -76,6 +76,8 @@ int kubernetes_list_unscheduled_pods(struct fleet *f, struct json **ret, struct 
  * return 0, ERR_UNAVAILABLE, ERR_CONFIG or a failure of https_send. */
 int kubernetes_add_node(struct fleet *f, const struct machine *m, struct err *e);
 int kubernetes_remove_node(struct fleet *f, const struct machine *m, struct err *e);
+/* Likewise marks the Node as suspended or not, as m's record says (core/verdict.h). */
+int kubernetes_enforce(struct fleet *f, const struct machine *m, struct err *e);
 /* Gives a Node, or returns ERR_NOT_FOUND. A worker may ask only for its own. */
 int kubernetes_get_node(struct fleet *f, const char *name, struct json **ret, struct err *e);
 int kubernetes_patch_own_node(struct fleet *f, struct json *spec, struct err *e);

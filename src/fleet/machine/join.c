@@ -11,6 +11,7 @@
 #include "fleet/machine/service.h"
 #include "fleet/pki/ca.h"
 #include "fleet/rights/worker_rights.h"
+#include "fleet/trust/challenger.h"
 #include "fleet/trust/prover.h"
 
 #define HELLO_TIMEOUT_MS 10000
@@ -85,6 +86,7 @@ static int ask_once(struct fleet *f, const struct joining *j, bool dry_run, stru
         json_set_cstr(proof, "secret", json_cstr(&f->a, j->token.secret));
     json_set_cstr(body, "proof", proof);
     json_set_cstr(body, JOIN_KNOWS_OWNERS, json_bool(&f->a, true));
+    json_set_cstr(body, TAKES_CHALLENGES, json_bool(&f->a, true));
     json_set_cstr(body, JOIN_KNOWS_ADDONS, json_bool(&f->a, true));
     json_set_cstr(body, "dry_run", json_bool(&f->a, dry_run));
     r = api_send(f, &rq, &response, e)

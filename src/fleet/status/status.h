@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "fleet/core/verdict.h"
 #include "fleet/status/report.h"
 
 #define LOCK_PREFIX "/coreos.com/updateengine/rebootlock/"
@@ -39,6 +40,7 @@ struct status_input {
     /* Each has the records by name and machine, or is NULL if they were not read. */
     const struct json *records[RECORD_KINDS];
     const char *records_failure[RECORD_KINDS];
+    struct tally tally;
 };
 
 /* Gives the object that `stead status --json` prints (docs/reference/fleet.md). */

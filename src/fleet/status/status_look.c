@@ -96,6 +96,7 @@ enum health status_look(struct fleet *f, struct json **ret)
                               .ca_end_s = ca ? x509_time_s(X509_get0_notAfter(ca)) : 0};
 
     in.reports = report_gather_probed(f, &in.n);
+    in.tally = verdict_tally(&f->roster);
     read_etcd(f, &in);
     in.now_s = fleet_now_s();
     return status_judge(&f->a, &in, ret);

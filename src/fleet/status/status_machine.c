@@ -186,7 +186,8 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     if (json_get_bool(r->json, "seal_fails", false))
         add_problem(j, row, r->machine, "vault would not unseal by itself after a restart",
                     "'journalctl -u stead-vault' there has the cause.");
-    if (json_get_bool(r->json, "attestation_refused", false))
+    if (json_get_bool(r->json, "attestation_refused", false) &&
+        !*verdict_problem(j->a, &j->in->tally, r->machine))
         add_problem(j, row, r->machine,
                     text_fmt(j->a, "is not attested: %s", status_clean(j->a, unattested)),
                     ASK_DOCTOR);
@@ -244,6 +245,25 @@ static void describe_server(struct judge *j, struct json *row, const struct repo
                   "If it does not catch up, type 'stead doctor' there.");
 }
 
+/* The servers' verdict holds whatever the machine reports. */
+static void judge_attestation(struct judge *j, struct json *row, const struct machine *m)
+{
+    const struct tally *tally = &j->in->tally;
+    const char *problem = status_clean(j->a, slice_str(verdict_problem(j->a, tally, m)));
+    const char *vote = status_clean(j->a, slice_str(verdict_reason(j->a, tally, m)));
+    const bool spared = j->in->self->role == ROLE_SERVER && machine_logins(m) == LOGINS_ACTIVE &&
+                        !verdict_within_limits(tally, m);
+
+    if (*problem)
+        add_problem(j, row, m, text_fmt(j->a, "is not attested: %s", problem),
+                    spared ? "Too much of the fleet fails for a suspension. " ASK_DOCTOR
+                           : ASK_DOCTOR);
+    else if (verdict_of(tally, m) == VERDICT_OLD)
+        judge_add(j, j->notes, m, "is too old for the servers' challenges", "Upgrade it.");
+    else if (*vote)
+        judge_add(j, j->notes, m, text_fmt(j->a, "fails the challenges of %s", vote), "");
+}
+
 static struct json *judge_machine(struct judge *j, const struct report *r)
 {
     const struct machine *m = r->machine;
@@ -256,6 +276,7 @@ static struct json *judge_machine(struct judge *j, const struct report *r)
                     "The servers complete it while etcd has a quorum and vault is unsealed.");
     else if (r->failure)
         judge_silence(j, row, r);
+    judge_attestation(j, row, m);
     if (r->json)
         judge_report(j, row, r);
     if (r->json && m->role == ROLE_SERVER)

@@ -60,6 +60,8 @@ const char *status_advice(const char *problem)
         {"vault is sealed", "Type 'stead unseal' on a server."},
         {"the certificate of * has ended", RENEWED_IF_DATE_IS_RIGHT},
         {PROBLEM_NOT_YET_VALID, RENEWED_IF_DATE_IS_RIGHT},
+        {"cannot reach etcd: *permission denied",
+         "A machine that is suspended or removed has no user in etcd."},
         {"cannot reach *",
          "If the servers are healthy, check the firewall, and 'stead doctor' there."},
         {"* serves stale data: *",

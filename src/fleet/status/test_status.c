@@ -18,6 +18,7 @@
 #define PAST         "'time_s':997000000,'certificates':{'client':{'end_s':997600000}}"
 #define EARLY        "'etcd':null,'certificates':{'client':{'begin_s':1002000000,'end_s':1002700000}}"
 #define TIMER(state) "'backup_timer':'" state "'"
+#define VOTE(by, v)  "'" by "':{'verdict':'" v "','reason':'why'}"
 #define OFF          "off"
 #define REFUSES      "refuses"
 
@@ -30,6 +31,7 @@ struct scene {
     size_t workers; /* 0 means one. */
     bool all, c_is_learner;
     const char *settings, *checks, *applies;
+    const char *votes; /* The servers' votes on the first worker. */
 };
 
 static struct json *parse(struct arena *a, const char *members)
@@ -86,6 +88,7 @@ static size_t check(const struct scene *s)
     for (size_t i = 0; i < n; i++)
         reports[i] = report_of(&a, &machines[i], i, s->changes[MIN(i, 3u)] ?: "");
     machines[2].voter = !s->c_is_learner;
+    machines[3].known = parse(&a, text_fmt(&a, "'attestation':{'votes':{%s}}", s->votes ?: ""));
     const struct status_input in = {
         &settings,
         machines,
@@ -94,7 +97,8 @@ static size_t check(const struct scene *s)
         NOW,
         NOW + 5 * YEAR_S,
         parse(&a, s->semaphores ?: ""),
-        .records = {parse(&a, s->checks ?: ""), parse(&a, s->applies ?: "")}};
+        .records = {parse(&a, s->checks ?: ""), parse(&a, s->applies ?: "")},
+        .tally = verdict_tally(&(struct roster){settings, machines, n})};
     const enum health health = status_judge(&a, &in, &status);
     FILE *out = open_memstream(&screen, &size);
     status_print(&a, status, s->all, out);
@@ -135,6 +139,9 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{[2] = "'reboot_planned':true", "'reboot_planned':true"}, HEALTH_GOOD, {"c, w1: waits for its turn to reboot"}},
         {{[2] = "'reboot_planned':true", "'reboot_planned':true"}, HEALTH_GOOD, {"c: waits for its turn", "w1: waits for the maintenance window"},
          .settings = "'config':{'worker':{'maintenance-window':'12:00 1h'}}"},
+        {{0}, HEALTH_DEGRADED, {"w1: is not attested: server b: why"}, .votes = VOTE("a", "silent") "," VOTE("b", "refused")},
+        {{0}, HEALTH_GOOD, {"w1: fails the challenges of server a"}, .votes = VOTE("a", "refused") "," VOTE("gone", "refused")},
+        {{0}, HEALTH_GOOD, {"w1: is too old"}, .votes = VOTE("a", "old") "," VOTE("b", "old")},
         {{[3] = UNFIT}, HEALTH_DEGRADED, {"w1: is not attested: PCR 4"}, "work fails"},
         {{SEALED, SEALED, SEALED, UNFIT}, HEALTH_DOWN, {"w1: is not attested: PCR 4"}},
         {{LEADERLESS("a") "," UNFIT, OFF, OFF}, HEALTH_DOWN, {"a: is not attested: PCR 4"}},

@@ -40,9 +40,10 @@ struct purpose {
     const char *machine_key; /* The fingerprint of the key that sends the request. */
     struct slice subject;    /* One of those below, or the JSON of the certificate requests. */
 };
-#define SUBJECT_JOIN   SLICE_LIT("join")
-#define SUBJECT_SECRET SLICE_LIT("secret") /* It asks for one. */
-#define SUBJECT_UNSEAL SLICE_LIT("unseal") /* Another server is about to send it the shares. */
+#define SUBJECT_JOIN     SLICE_LIT("join")
+#define SUBJECT_SECRET   SLICE_LIT("secret")   /* It asks for one. */
+#define SUBJECT_UNSEAL   SLICE_LIT("unseal")   /* Another server is about to send it the shares. */
+#define SUBJECT_PERIODIC SLICE_LIT("periodic") /* A server has challenged it. */
 
 /* Returns the subject of a member's request with that body. */
 struct slice attestation_subject(struct arena *a, const struct json *body);

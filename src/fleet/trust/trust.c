@@ -101,19 +101,23 @@ int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, 
     return r ?: trust_verify(f, proof, &(struct purpose){f->self.key, subject}, ret, e);
 }
 
-int trust_decide(struct fleet *f, const struct claim *proven, bool invited, struct machine *m,
-                 struct err *e)
+int trust_decide_by(struct fleet *f, const struct tpm_policy *policy, const struct claim *proven,
+                    bool invited, struct machine *m, struct err *e)
 {
     const struct applicant who = {proven, invited, fleet_now_s()};
-    struct tpm_policy policy;
-    int r = trust_read_policy(f, &policy, e);
+    const int r = attestation_decide(policy, &f->roster, &who, m, e);
 
-    if (r < 0)
-        return r;
-    r = attestation_decide(&policy, &f->roster, &who, m, e);
     n_passed += r == 0 && proven;
     n_refused += r < 0;
     return r;
+}
+
+int trust_decide(struct fleet *f, const struct claim *proven, bool invited, struct machine *m,
+                 struct err *e)
+{
+    struct tpm_policy policy;
+
+    return trust_read_policy(f, &policy, e) ?: trust_decide_by(f, &policy, proven, invited, m, e);
 }
 
 /* Records what trust_decide has found. An etcd that is full or away withholds nothing, except
@@ -170,15 +174,23 @@ int trust_check_member(struct fleet *f, const struct machine *member, const stru
     return r < 0 || !proven ? r : record(f, &m, old_ek, csrs && !csrs->n, e);
 }
 
-static int attest_server(struct fleet *f, struct machine m, struct err *e)
+int trust_fetch_proof(struct fleet *f, const struct machine *m, const char *path, struct json **ret,
+                      struct err *e)
 {
     const unsigned timeout_ms = CHALLENGE_TTL_S * 1000;
-    struct json *claim = NULL, *challenge = NULL, *proof = NULL;
-    struct claim proven;
-    int r = api_call(f, &m, "/v1/claim", NULL, timeout_ms, &claim, e);
+    struct json *claim = NULL, *challenge = NULL;
+    int r = api_call(f, m, "/v1/claim", NULL, timeout_ms, &claim, e);
 
     r = r ?: trust_challenge(&f->a, claim, &challenge, e);
-    r = r ?: api_call(f, &m, "/v1/unseal/proof", challenge, timeout_ms, &proof, e);
+    return r ?: api_call(f, m, path, challenge, timeout_ms, ret, e);
+}
+
+static int attest_server(struct fleet *f, struct machine m, struct err *e)
+{
+    struct json *proof = NULL;
+    struct claim proven;
+    int r = trust_fetch_proof(f, &m, "/v1/unseal/proof", &proof, e);
+
     r = r ?: trust_verify(f, proof, &(struct purpose){m.key, SUBJECT_UNSEAL}, &proven, e);
     return r ?: trust_decide(f, &proven, true, &m, e);
 }

@@ -11,6 +11,8 @@
 #include "fleet/fleet.h"
 #include "fleet/trust/attestation.h"
 
+#define QUOTE_ROUTE "/v1/quote"
+
 /* Reads and verifies the policy that f's settings name. A fleet without one has an empty policy,
  * which requires nothing and lists no TPM. Returns what tpm_policy_read does, or etcd's failure. */
 int trust_read_policy(struct fleet *f, struct tpm_policy *ret, struct err *e);
@@ -21,6 +23,10 @@ int trust_mirror(struct fleet *f, struct err *e);
 int trust_challenge(struct arena *a, const struct json *claim, struct json **ret, struct err *e);
 int trust_verify(struct fleet *f, const struct json *proof, const struct purpose *purpose,
                  struct claim *ret, struct err *e);
+/* Asks m's agent for its claim, and sends a challenge to that path. It gives a proof that has yet
+ * to be verified. Returns what api_call does. */
+int trust_fetch_proof(struct fleet *f, const struct machine *m, const char *path, struct json **ret,
+                      struct err *e);
 /* Gives the claim of this server's own TPM, after that has proven it like any other. */
 int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, struct err *e);
 
@@ -28,6 +34,9 @@ int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, 
  * has shown no proof. It also fails if that policy cannot be read. */
 int trust_decide(struct fleet *f, const struct claim *proven, bool invited, struct machine *m,
                  struct err *e);
+/* The same with what trust_read_policy has given. */
+int trust_decide_by(struct fleet *f, const struct tpm_policy *policy, const struct claim *proven,
+                    bool invited, struct machine *m, struct err *e);
 /* Decides whether a member gets these certificates, or a secret if csrs is NULL, and records its
  * attestation. Returns 0, ERR_USER_NOT_FOUND, a failure of etcd, or what trust_decide does. */
 int trust_check_member(struct fleet *f, const struct machine *member, const struct json *csrs,

@@ -1,0 +1,260 @@
+#include "fleet/core/verdict.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+
+#include "base/rng.h"
+
+#define MACHINES  1000
+#define SERVERS   5
+#define MINUTE_MS 60000
+
+/* A fleet whose servers take one step a minute. They are its first machines. */
+static struct {
+    struct arena a;
+    struct roster roster;
+    struct machine machines[MACHINES];
+    size_t servers, writes;
+    size_t unreached; /* So many machines at the end of the roster get no challenge. */
+    bool deaf;
+    enum verdict results[SERVERS][MACHINES];
+    struct observation seen[SERVERS][MACHINES];
+} w;
+
+static void configure(const char *value)
+{
+    struct json *known = w.roster.settings.known = json_obj(&w.a);
+
+    json_set_cstr(roster_part(&w.a, known, "config"), "all",
+                  text_object(&w.a, SUSPEND_KEY, value, NULL));
+}
+
+static void found(size_t servers, size_t machines)
+{
+    arena_deinit(&w.a);
+    memset(&w, 0, sizeof w);
+    arena_init(&w.a, ARENA_MAX);
+    w.servers = servers;
+    w.roster = (struct roster){{.trust.required = true}, w.machines, machines};
+    for (size_t i = 0; i < machines; i++)
+        w.machines[i] = (struct machine){text_fmt(&w.a, "m%zu", i), "", "",
+                                         i < servers ? ROLE_SERVER : ROLE_WORKER};
+    configure("1h");
+}
+
+static void respond(size_t first, size_t n, enum verdict result)
+{
+    for (size_t s = 0; s < w.servers; s++)
+        for (size_t i = first; i < first + n; i++)
+            w.results[s][i] = result;
+}
+
+static void step(size_t s)
+{
+    const struct verdict_times times = verdict_times(&w.a, &w.roster.settings);
+    const char *self = w.machines[s].name;
+    struct tally t = verdict_tally(&w.roster);
+    struct observation *seen[MACHINES];
+    const struct survey survey = {self, &w.roster, seen};
+
+    for (size_t i = 0; i < w.roster.n; i++)
+        seen[i] = &w.seen[s][i];
+    roster_each (m, &w.roster) {
+        struct observation *o = &w.seen[s][m - w.machines];
+        if (m->removing || !verdict_is_judge(&t, self, m))
+            continue;
+        if (m < w.machines + w.roster.n - w.unreached)
+            verdict_record(o, w.results[s][m - w.machines]);
+        verdict_observe(o, &t, m, w.deaf ? 0 : MINUTE_MS);
+        const enum verdict vote = verdict_next_vote(o, &times, machine_vote(m, self));
+        const enum logins logins = verdict_next_logins(&survey, &times, &t, m);
+        if (vote != machine_vote(m, self))
+            machine_set_vote(&w.a, m, self, vote, "why");
+        else if (logins != machine_logins(m))
+            machine_set_logins(&w.a, m, logins);
+        else if (logins == LOGINS_RESTORING)
+            machine_set_logins(&w.a, m, LOGINS_ACTIVE);
+        else
+            continue;
+        w.writes++;
+        t = verdict_tally(&w.roster);
+    }
+}
+
+static size_t suspended_after(size_t minutes)
+{
+    for (size_t i = 0; i < minutes * w.servers; i++)
+        step(i % w.servers);
+    return verdict_tally(&w.roster).suspended;
+}
+
+static const char *problem(size_t i)
+{
+    const struct tally t = verdict_tally(&w.roster);
+
+    return verdict_problem(&w.a, &t, &w.machines[i]);
+}
+
+static void only_a_lasting_failure_costs_writes(void **state)
+{
+    found(3, MACHINES);
+    respond(0, MACHINES, VERDICT_SILENT);
+    suspended_after(9);
+    respond(0, MACHINES, VERDICT_PASSED);
+    suspended_after(2);
+    assert_int_equal(w.writes, 0);
+    respond(7, 1, VERDICT_REFUSED);
+    assert_int_equal(suspended_after(9), 0);
+    assert_string_equal(problem(7), "server m0: why");
+    assert_int_equal(suspended_after(3), 1);
+    assert_string_equal(problem(7), "suspended; server m0: why");
+    respond(7, 1, VERDICT_PASSED);
+    suspended_after(3);
+    assert_string_equal(problem(7), "");
+    assert_int_equal(w.writes, 9);
+    assert_int_equal(machine_epoch(&w.machines[7]), 2);
+}
+
+static void silence_counts_only_while_servers_listen(void **state)
+{
+    found(3, 4);
+    respond(3, 1, VERDICT_SILENT);
+    assert_int_equal(suspended_after(58), 0);
+    w.deaf = true;
+    assert_int_equal(suspended_after(1000), 0);
+    w.deaf = false;
+    assert_int_equal(suspended_after(2), 1);
+}
+
+static void silence_or_a_restart_ends_no_refusal(void **state)
+{
+    found(3, 4);
+    respond(3, 1, VERDICT_REFUSED);
+    suspended_after(8);
+    memset(w.seen, 0, sizeof w.seen);
+    assert_int_equal(verdict_next_vote(&w.seen[0][3], NULL, VERDICT_REFUSED), VERDICT_REFUSED);
+    respond(3, 1, VERDICT_SILENT);
+    assert_int_equal(suspended_after(9), 0);
+    assert_int_equal(suspended_after(2), 1);
+    assert_int_equal(machine_vote(&w.machines[3], "m0"), VERDICT_REFUSED);
+}
+
+static void one_server_decides_nothing(void **state)
+{
+    for (size_t servers = 2; servers <= SERVERS; servers++) {
+        found(servers, 10);
+        w.results[0][9] = VERDICT_REFUSED;
+        assert_int_equal(suspended_after(100), 0);
+        assert_string_equal(problem(9), "");
+    }
+}
+
+static void a_mass_failure_and_its_end_suspend_nobody(void **state)
+{
+    static const struct {
+        size_t servers, machines, first, failing, suspended;
+    } cases[] = {{1, 1, 0, 1, 0}, {1, 9, 0, 1, 0}, {2, 9, 0, 1, 0}, {3, 3, 0, 1, 0},
+                 {3, 4, 0, 1, 1}, {3, 9, 0, 2, 0}, {5, 9, 0, 2, 2}, {3, 9, 3, 2, 2},
+                 {3, 9, 3, 3, 0}, {3, 9, 0, 9, 0}, {3, 12, 1, 3, 1}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        found(cases[i].servers, cases[i].machines);
+        respond(cases[i].first, cases[i].failing, VERDICT_REFUSED);
+        assert_int_equal(suspended_after(100), cases[i].suspended);
+        assert_string_not_equal(problem(cases[i].first), "");
+        for (size_t n = 1; n <= cases[i].failing; n++) {
+            respond(cases[i].first, n, VERDICT_PASSED);
+            assert_true(suspended_after(2) <= cases[i].suspended);
+        }
+    }
+}
+
+static void a_suspension_waits_until_the_others_have_passed_again(void **state)
+{
+    found(3, 9);
+    suspended_after(1);
+    w.unreached = 2;
+    respond(3, 1, VERDICT_REFUSED);
+    assert_int_equal(suspended_after(100), 0);
+    w.unreached = 1;
+    assert_int_equal(suspended_after(2), 1);
+}
+
+static void suspension_is_the_operators_choice(void **state)
+{
+    found(3, 9);
+    configure("");
+    respond(3, 1, VERDICT_REFUSED);
+    respond(4, 1, VERDICT_OLD);
+    assert_int_equal(suspended_after(100), 0);
+    assert_string_equal(problem(4), "");
+    configure("1h");
+    assert_int_equal(suspended_after(100), 1);
+    w.roster.settings.trust.required = false;
+    assert_int_equal(suspended_after(1), 0);
+    assert_int_equal(verdict_check_setting("59s", &(struct err){0}), ERR_USAGE);
+    assert_int_equal(verdict_check_setting("60", &(struct err){0}), ERR_USAGE);
+}
+
+static void lost_votes_restore_nobody(void **state)
+{
+    found(1, 4);
+    respond(3, 1, VERDICT_SILENT);
+    assert_int_equal(suspended_after(61), 1);
+    w.machines[0].name = "restored";
+    memset(w.seen, 0, sizeof w.seen);
+    assert_int_equal(suspended_after(1), 1);
+}
+
+static void removals_leave_no_majority_of_servers_suspended(void **state)
+{
+    found(5, 9);
+    respond(0, 2, VERDICT_REFUSED);
+    assert_int_equal(suspended_after(12), 2);
+    w.machines[2].removing = w.machines[3].removing = true;
+    assert_int_equal(suspended_after(100), 1);
+}
+
+static void random_failures_keep_the_limits_and_heal(void **state)
+{
+    size_t suspensions = 0;
+    struct rng rng;
+
+    for (uint64_t seed = 0; seed < 30; seed++) {
+        rng_seed(&rng, seed);
+        found(1 + seed % SERVERS, SERVERS + rng_below(&rng, 8));
+        for (int i = 0; i < 30; i++) {
+            const size_t m = rng_below(&rng, w.roster.n), s = rng_below(&rng, w.servers);
+            respond(m, 1, rng_below(&rng, VERDICT_REFUSED + 1));
+            w.results[s][m] = rng_below(&rng, VERDICT_REFUSED + 1);
+            suspensions += suspended_after(rng_below(&rng, 20));
+            const struct tally t = verdict_tally(&w.roster);
+            assert_true(3 * t.suspended < w.roster.n && 2 * t.n_judges > w.servers);
+        }
+        respond(0, w.roster.n, VERDICT_PASSED);
+        suspended_after(6);
+        for (size_t i = 0; i < w.roster.n; i++)
+            assert_string_equal(problem(i), "");
+    }
+    assert_true(suspensions > 10);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_lasting_failure_costs_writes),
+        cmocka_unit_test(silence_counts_only_while_servers_listen),
+        cmocka_unit_test(silence_or_a_restart_ends_no_refusal),
+        cmocka_unit_test(one_server_decides_nothing),
+        cmocka_unit_test(a_mass_failure_and_its_end_suspend_nobody),
+        cmocka_unit_test(a_suspension_waits_until_the_others_have_passed_again),
+        cmocka_unit_test(suspension_is_the_operators_choice),
+        cmocka_unit_test(lost_votes_restore_nobody),
+        cmocka_unit_test(removals_leave_no_majority_of_servers_suspended),
+        cmocka_unit_test(random_failures_keep_the_limits_and_heal),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
