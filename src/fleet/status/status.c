@@ -312,9 +312,11 @@ static void judge_floating(struct judge *j)
                       text_fmt(j->a, "no machine that responds holds %s", address),
                       "'stead logs vip' says why.");
         if (holders->n > 1)
-            judge_add(
-                j, j->problems, NULL, text_fmt(j->a, "several machines hold %s", address),
-                "Their firewalls must accept the heartbeats. 'stead firewall' prints the rules.");
+            judge_add(j, j->problems, NULL, text_fmt(j->a, "several machines hold %s", address),
+                      text_fmt(j->a,
+                               "Every firewall between them must accept UDP port %d. 'stead "
+                               "firewall' prints the rules.",
+                               PORT_VIP));
     }
 }
 
