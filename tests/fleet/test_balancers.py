@@ -89,6 +89,19 @@ def test_a_worker_that_is_taken_off_the_list_keeps_nothing(site: Site) -> None:
     site.a.until(f"{HOLDS}; stead status")
 
 
+def test_a_worker_that_has_lost_its_state_joins_and_serves_again(site: Site) -> None:
+    site.a.sh("stead config set balancer-workers w")
+    wait_tls_host(site.w)
+    site.w.sh("systemctl stop stead-{fleet,vulcand,vip,skydns}; rm -r /var/lib/stead-{fleet,vulcand,skydns}/*")
+    site.w.reboot()
+    site.a.sh("stead remove w; stead config unset balancer-workers")
+    site.w.sh(site.fleet.join_line["worker"])
+    assert site.w.sh(TRACES) == ""
+    site.a.sh("stead config set balancer-workers w")
+    wait_tls_host(site.w)
+    site.a.until("stead status")
+
+
 def test_a_removed_worker_gives_the_address_up_and_leaves_no_copy(site: Site) -> None:
     site.a.sh("stead config set balancer-workers w; systemctl stop stead-vip")
     site.w.until(f"{HOLDS}; ls /var/lib/stead-{{skydns,vulcand}}/etcd-copy")

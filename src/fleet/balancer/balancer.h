@@ -27,6 +27,8 @@ int balancer_switch(struct fleet *f, struct err *e);
 /* The first ends stead-vip, and the second also vulcand. They remove their keys. */
 int balancer_end_vip(struct fleet *f, struct err *e);
 int balancer_end(struct fleet *f, struct err *e);
+/* Ends both on a machine that has lost STATE_DIR. vulcand's certificate is then their mark. */
+int balancer_end_former(struct fleet *f, struct err *e);
 
 /* Returns a report's array of the floating addresses that this machine holds, or NULL if it lacks
  * the package. */

@@ -114,6 +114,14 @@ int balancer_end(struct fleet *f, struct err *e)
     return balancer_end_vip(f, e) ?: end(f, "vulcand", files, e);
 }
 
+int balancer_end_former(struct fleet *f, struct err *e)
+{
+    if (!exists(ETCD_CERT))
+        return 0;
+    return end(f, "vip", (const char *const[]){VIP_KEY, NULL}, e)
+               ?: end(f, "vulcand", (const char *const[]){ETCD_CERT, SEAL_KEY_FILE, NULL}, e);
+}
+
 /* stead-vip reads its peers and its key again by itself. */
 static int follow_vip(struct fleet *f, struct err *e)
 {

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rng.h"
+#include "fleet/balancer/balancer.h"
 #include "fleet/client/api.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/service.h"
@@ -155,8 +156,10 @@ int join_resume(struct fleet *f, struct joining *j, struct err *e)
 int join_begin(struct fleet *f, const void *ctx, struct err *e)
 {
     const char *machine = NULL;
-    int r = cert_new_machine(f, &machine, e) ?: fleet_save_roster(f, e);
+    /* A machine that has lost its state may have valid certificates of its former key's users. */
+    int r = balancer_end_former(f, e) ?: cert_remove_all(f, e);
 
+    r = r ?: cert_new_machine(f, &machine, e) ?: fleet_save_roster(f, e);
     r = r ?: fleet_write_file(f, MACHINE_FILE, machine, 0600, NULL, e);
     return r ?: fleet_set_stage(f, STAGE_JOINING, e);
 }
