@@ -72,7 +72,7 @@ class Pebble(contextlib.ExitStack):
             self.after(path)
         if path == "/dir":
             content = json.dumps(json.loads(content) | {"renewalInfo": self.directory.replace("/dir", "/info")}).encode()
-        return response.status, {name: value for name, value in response.getheaders() if name in ("Location", "Replay-Nonce")}, content
+        return response.status, {name: value for name, value in response.getheaders() if name in ("Date", "Location", "Replay-Nonce")}, content
 
     def serve(self, port: int, cert: pathlib.Path, key: pathlib.Path) -> None:
         pebble = self

@@ -32,7 +32,8 @@ def fetch(port, method="GET", path="/", body=None, headers=None):
 class Vulcand(Process):
     """Without etcd, which is a harness.server.Server, it has the engine memng, whose changes apply before the API responds."""
 
-    def __init__(self, *args, etcd=None, v2=False, prefix="vulcand", binary=None):
+    def __init__(self, *args, etcd=None, v2=False, prefix="vulcand", binary=None, env=None):
+        self.env = env or {}
         self.binary = binary or program("vulcand")
         self.dir = scratch_dir("vulcand")
         self.log_path = self.dir / "log"
@@ -45,7 +46,7 @@ class Vulcand(Process):
         with open(self.log_path, "ab") as log:
             self._log_start = log.tell()
             self.process = subprocess.Popen([self.binary, *places, *self.args], stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                            cwd=self.dir, env=inherited_environment())
+                                            cwd=self.dir, env=inherited_environment() | self.env)
         return self
 
     def wait_ready(self, timeout=START_TIMEOUT_S):

@@ -6,6 +6,7 @@ import pathlib
 import signal
 import socket
 import ssl
+import struct
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -19,7 +20,7 @@ from harness.kube_api import KubeApi
 from harness.kube_routes import gateway, ingress, tls_secret
 from harness.pebble import Pebble, Response
 from harness.ports import free_port
-from harness.ring import needs
+from harness.ring import needs, program
 from harness.server import Server
 from harness.skydns import Keys, Skydns
 from harness.vault import VaultServer
@@ -175,6 +176,31 @@ def test_renewal_through_a_closed_port_a_rate_limit_and_a_lost_account(new_vulca
     pass_time(fresh, 400)
     issued(v, ca.tls_port, "a.test", first)
     assert identifier.encode() in ca.requests("/order-plz")[-1]
+
+
+@pytest.mark.parametrize("ahead_s, reason", [(DAY // 2, "minutes ahead of the CA's"), (90 * DAY, "TLS certificate"), (-90 * DAY, "TLS certificate")])
+def test_a_vulcand_with_a_wrong_clock_leaves_the_orders_to_others(new_vulcand: New, fresh: Server, ca: Pebble, tmp_path: pathlib.Path,
+                                                                  ahead_s: int, reason: str) -> None:
+    clock = tmp_path / "clock"
+    clock.write_bytes(struct.pack("q", ahead_s))
+    env = {"LD_PRELOAD": str(program("rkt-clock.so")), "WALL_CLOCK_FILE": str(clock),
+           "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+    wrong = new_vulcand(*ca.flags, "-port", ca.http_port, etcd=fresh, env=env)
+    listen(wrong, ca.tls_port)
+    route(wrong, "a.test")
+
+    def error() -> str:
+        return "".join(name["Error"] for name in wrong.api("GET", "acme")[1]["Names"])
+    until(lambda: error() or records(fresh))
+    assert not records(fresh) and reason in error()
+    new_vulcand(*ca.flags, etcd=fresh)
+    issued(wrong, ca.tls_port, "a.test")
+    until(lambda: "InfoDueAt" in record(fresh, "a.test"), pause=0.1)
+    until(lambda: reason in error(), pause=0.1)
+    with clock.open("r+b") as file:
+        file.write(struct.pack("q", 0))
+    until(lambda: not error(), pause=0.1)
+    assert len(ca.requests("/order-plz")) == 1
 
 
 def test_a_bad_contact_and_an_outage_of_etcd_cost_no_order(new_vulcand: New, fresh: Server, ca: Pebble, tmp_path: pathlib.Path) -> None:

@@ -1,5 +1,7 @@
 #include "vulcand/acme/client.h"
 
+#include <time.h>
+
 #include "base/clock.h"
 
 #define SESSION_NS  (60 * NS_PER_S) /* Then the directory and -acmeCaFile are read again. */
@@ -32,6 +34,30 @@ static struct acme_response response_of(struct arena *a, unsigned status, struct
     return response;
 }
 
+static void note_date(struct acme_client *c, struct slice header)
+{
+    cleanup_free char *text = header.n ? xasprintf("%.*s", SLICE_ARG(header)) : NULL;
+    struct tm date = {0};
+
+    if (text && strptime(text, "%a, %d %b %Y %H:%M:%S GMT", &date)) {
+        c->date_s = timegm(&date);
+        c->dated_ns = clock_mono_ns(&clock_system);
+    }
+}
+
+int acme_client_check_clock(const struct acme_client *c, int64_t now_s, struct err *e)
+{
+    const int64_t age_s = (int64_t)((clock_mono_ns(&clock_system) - c->dated_ns) / NS_PER_S);
+    const int64_t ahead_s = c->date_s ? now_s - c->date_s - age_s : 0;
+
+    if (c->is_untimely)
+        return err_say(e, -ETIME, "by this machine's clock, the CA's TLS certificate is not valid");
+    if (llabs(ahead_s) > ACME_SKEW_MAX_S)
+        return err_say(e, -ETIME, "this machine's clock is %lld minutes %s the CA's",
+                       llabs(ahead_s) / 60, ahead_s > 0 ? "ahead of" : "behind");
+    return 0;
+}
+
 static struct acme_response send_request(struct acme_client *c, struct arena *a, const char *url,
                                          struct slice message)
 {
@@ -55,6 +81,8 @@ static struct acme_response send_request(struct acme_client *c, struct arena *a,
                         .user = &body});
 
     if (http_transfer_run(t, &e) < 0) {
+        /* libcurl has one code for all failed verifications, and adds OpenSSL's text. */
+        c->is_untimely = strstr(e.msg, "certificate has expired") || strstr(e.msg, "not yet valid");
         err_wrap(&e, e.code, "%s",
                  http_transfer_result(t)->failure == HTTP_FAILURE_TLS_VERIFY
                      ? "the CA is not trusted; see -acmeCaFile"
@@ -68,6 +96,7 @@ static struct acme_response send_request(struct acme_client *c, struct arena *a,
             free(c->nonce);
             c->nonce = xasprintf("%.*s", SLICE_ARG(nonce));
         }
+        note_date(c, http_transfer_header(t, "Date", 0));
         const struct slice location = http_transfer_header(t, "Location", 0);
 
         response = response_of(a, http_transfer_result(t)->status, buf_slice(&body));

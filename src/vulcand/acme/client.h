@@ -14,6 +14,9 @@ struct acme_client {
     struct http_session *session;
     char *directory, *nonce;
     uint64_t opened_ns, deadline_ns;
+    int64_t date_s;    /* the Date of the last response that had one, or 0 */
+    uint64_t dated_ns; /* when that response came, by the monotonic clock */
+    bool is_untimely;  /* The CA's TLS certificate is not valid at this machine's time. */
 };
 void acme_client_deinit(struct acme_client *c);
 
@@ -22,6 +25,8 @@ void acme_client_deinit(struct acme_client *c);
 struct acme_response acme_client_begin(struct acme_client *c, struct arena *a,
                                        const char *directory_url,
                                        const struct http_session_conf *conf);
+/* Call it after acme_client_begin. Returns 0, or -ETIME if the CA contradicts now_s. */
+int acme_client_check_clock(const struct acme_client *c, int64_t now_s, struct err *e);
 struct acme_response acme_client_get(struct acme_client *c, struct arena *a, const char *url);
 /* Without a payload it is a POST-as-GET. A refused nonce is replaced. */
 struct acme_response acme_client_post(struct acme_client *c, struct arena *a,

@@ -28,6 +28,7 @@ struct slot {
     struct acme_job job;
     int result;
     struct err error;
+    uint64_t resume_ms; /* A wrong clock fails all names, so the slot pauses too. */
 };
 
 /* One account at one CA. It lasts as long as the process. */

@@ -131,13 +131,21 @@ static struct acme_response ask_ca(struct acme_job *j, const struct work *w,
     return acme_client_post(&j->client, a, directory, &w->signer, urls[j->step], payload);
 }
 
-static struct acme_response perform(struct acme_job *j, const struct work *w)
+static struct acme_response perform(struct acme_job *j, const struct work *w,
+                                    const struct acme_response *directory)
 {
     struct err e;
 
     if (j->step == ACME_PUBLISH || j->step == ACME_UNPUBLISH)
         return acme_dns_update(j, w->record.txt, &e) < 0 ? acme_no_response(&j->arena, e.msg)
                                                          : (struct acme_response){.status = 200};
+    return directory->status ? ask_ca(j, w, directory->json) : *directory;
+}
+
+/* Vulcands whose clocks differ ignore each other's claims and pauses, and would order without end.
+ * So the CA's clock decides, before the claim, which of them may touch a shared record. */
+static int read_directory(struct acme_job *j, struct acme_response *ret, struct err *e)
+{
     const struct http_session_conf https = {.https_only = true,
                                             .user_agent = "stead-vulcand/" STEAD_VERSION,
                                             .ca_file =
@@ -145,10 +153,11 @@ static struct acme_response perform(struct acme_job *j, const struct work *w)
                                             .connect_ms = CONNECT_MS,
                                             .cancelled = is_stopping,
                                             .ctx = j};
-    const struct acme_response directory =
-        acme_client_begin(&j->client, &j->arena, j->directory_url, &https);
 
-    return directory.status ? ask_ca(j, w, directory.json) : directory;
+    if (!j->directory_url)
+        return 0; /* The step removes a TXT record that was made for a former CA. */
+    *ret = acme_client_begin(&j->client, &j->arena, j->directory_url, &https);
+    return j->conf->etcd.endpoints ? acme_client_check_clock(&j->client, acme_now_s(), e) : 0;
 }
 
 static void report(const struct acme_job *j, const struct acme_record *r, const char *error)
@@ -200,16 +209,17 @@ static int store(struct acme_job *j, const struct acme_record *record, bool is_o
 int acme_job_run(struct acme_job *j, struct err *e)
 {
     __attribute__((cleanup(work_deinit))) struct work w = {0};
+    struct acme_response directory = {0};
 
     if (j->step == ACME_FORGET)
         return acme_storage_swap(j, NULL, e);
-    int r = prepare(j, &w, e);
+    int r = prepare(j, &w, e) ?: read_directory(j, &directory, e);
 
     acme_claim(&w.record, j->step, acme_now_s());
     r = r ?: store(j, &w.record, false, e);
     if (r != 0)
         return r;
-    const struct acme_response response = perform(j, &w);
+    const struct acme_response response = perform(j, &w, &directory);
     struct acme_context context = {
         .arena = &j->arena,
         .name = j->name,

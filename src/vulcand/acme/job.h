@@ -24,7 +24,8 @@ struct acme_job {
 };
 
 /* Returns 0 if an outcome was stored, good or bad; KV_CONFLICT if another vulcand came first; or a
- * negative code if this one cannot open the keys or store the record. */
+ * negative code if this one cannot open the keys or store the record. -ETIME means that its clock
+ * differs from the CA's. */
 int acme_job_run(struct acme_job *j, struct err *e);
 void acme_job_deinit(struct acme_job *j);
 

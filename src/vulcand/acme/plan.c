@@ -25,7 +25,7 @@ void acme_load_add(struct acme_load *load, const struct acme_record *name, int64
 /* A time that lies too far ahead was written by a wrong clock, and must not stop renewals. */
 static bool is_ahead(int64_t time_s, int64_t now_s, int64_t longest_s)
 {
-    return now_s < time_s && time_s - now_s <= longest_s + HOUR_S;
+    return now_s < time_s && time_s - now_s <= longest_s + 2 * ACME_SKEW_MAX_S;
 }
 
 static bool is_claimed(const struct acme_record *r, int64_t now_s)

@@ -16,6 +16,8 @@
 #define ACME_REQUEST_S  30  /* for all requests of a step; a CA may sign while the client waits */
 #define ACME_COMMAND_S  180 /* for the DNS command, which may wait for its provider */
 #define ACME_WAIT_MAX_S (INT64_C(7) * 86400) /* Let's Encrypt's longest rate limit */
+/* How far a clock may differ from the CA's. Two such clocks still heed each other's times. */
+#define ACME_SKEW_MAX_S INT64_C(1800)
 
 /* A sum over the names of one account. Zero it before its first use. */
 struct acme_load {

@@ -34,6 +34,8 @@ static void finish(struct pool_job *work)
     /* Until the watch brings the new value, another step would only meet a conflict. */
     if (s->result != 0 || !slice_eq_str(value, entry->value))
         entry->resume_ms = uv_now(acme->timer.loop) + (s->result < 0 ? TROUBLE_MS : TICK_MS);
+    if (s->result == -ETIME)
+        s->resume_ms = entry->resume_ms;
     if (!acme->is_closing && !acme->conf.etcd.endpoints && s->result == 0) {
         acme_key_changed(acme, slice_str(s->job.key), value.n ? &value : NULL);
         acme_commit(acme);
@@ -49,11 +51,11 @@ static const char *copy(struct acme_job *j, const char *text)
 }
 
 /* A DNS command may take minutes, so those steps get only half of the slots. */
-static struct slot *free_slot(struct ca *ca, enum acme_step step)
+static struct slot *free_slot(struct ca *ca, enum acme_step step, uint64_t now_ms)
 {
     for (size_t i = step == ACME_PUBLISH || step == ACME_UNPUBLISH ? CA_SLOTS / 2 : 0; i < CA_SLOTS;
          i++)
-        if (!ca->slots[i].entry)
+        if (!ca->slots[i].entry && now_ms >= ca->slots[i].resume_ms)
             return &ca->slots[i];
     return NULL;
 }
@@ -62,9 +64,12 @@ static struct slot *free_slot(struct ca *ca, enum acme_step step)
 static bool start(struct acme *acme, struct ca *ca, struct entry *entry, enum acme_step step,
                   const struct model_auto_cert *settings)
 {
-    struct slot *s = step ? free_slot(ca, step) : NULL;
+    const uint64_t now_ms = uv_now(acme->timer.loop);
+    struct slot *s = step ? free_slot(ca, step, now_ms) : NULL;
 
-    if (!s || entry->is_busy || entry->is_unreadable || uv_now(acme->timer.loop) < entry->resume_ms)
+    if (!step)
+        free(take_ptr(&entry->trouble)); /* The step may have been due only by a wrong clock. */
+    if (!s || entry->is_busy || entry->is_unreadable || now_ms < entry->resume_ms)
         return false;
     struct acme_job *j = &s->job;
 
