@@ -205,8 +205,7 @@ def backend_server() -> Iterator[tuple[pathlib.Path, int]]:
             yield folder, port
 
 
-def compare(proxies: dict[str, Proxy], count: int, rounds: int, seconds: int,
-            schemes: Sequence[str] = ("http", "https")) -> Iterator[tuple[str, dict[str, list[float]]]]:
+def compare(proxies: dict[str, Proxy], count: int, rounds: int, seconds: int) -> Iterator[tuple[str, dict[str, list[float]]]]:
     """Yields each scheme, and the medians of measure() for each proxy with that count of frontends."""
     hosts = [f"h{n}.example.com" for n in range(count)]
     measures: dict[str, dict[str, Callable[[], Sequence[float]]]] = {"http": {}, "https": {}}
@@ -216,7 +215,7 @@ def compare(proxies: dict[str, Proxy], count: int, rounds: int, seconds: int,
             pid = stack.enter_context(start(folder, hosts, backend, *ports.values()))
             for scheme, port in ports.items():
                 measures[scheme][name] = functools.partial(measure, f"{scheme}://127.0.0.1:{port}/", hosts[count // 2], pid, seconds)
-        for scheme in schemes:
+        for scheme in measures:
             say(f"{count:,} frontends by {scheme}")
             yield scheme, medians(measures[scheme], rounds)
 
