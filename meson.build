@@ -27,6 +27,10 @@ endif
 if get_option('fuzzers')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c') # coverage, for the fuzzer to see
 endif
+# Our pools of memory would hide a use after free unless they see this macro, which clang 14 lacks.
+if get_option('b_sanitize').contains('address') and cc.get_id() == 'clang'
+  add_project_arguments('-D__SANITIZE_ADDRESS__=1', language: 'c')
+endif
 add_project_link_arguments('-Wl,-z,relro,-z,now', language: 'c')
 # The tests start programs by the thousand. Linked like this, one with sanitizers touches half as many pages when it starts.
 if get_option('b_sanitize') != 'none' and cc.get_id() == 'gcc'
