@@ -15,8 +15,12 @@
 #define KILL_BELOW (512 * MIB)
 /* etcd needs room for a few segments of its log. */
 #define RELEASE_BELOW (256 * MIB)
-/* The reserve grows only with the space above this, so that it never causes a kill itself. */
+/* The reserve leaves this much free and a fifth of the disk, so that it causes neither a kill nor
+ * kubelet's evictions, which begin at 15%. */
 #define GROW_ABOVE (2 * KILL_BELOW)
+/* kubelet evicts pods when a twentieth of the inodes is left. They are killed at half of that. */
+#define KILL_INODES_PART 40
+#define INODES_PER_MS    100
 /* This covers the blocks that ext4 keeps for root on a disk of 70 GB. */
 #define RESERVE_MAX (4096 * MIB)
 /* A pod writes no faster into the page cache. */
@@ -32,14 +36,19 @@
 struct disk_plan disk_decide(const struct disk_facts *facts)
 {
     const int64_t wanted = MIN(facts->root_only + KILL_BELOW, RESERVE_MAX);
-    const int64_t until_full_ms = MAX((facts->available - KILL_BELOW) / BYTES_PER_MS, PAUSE_MIN_MS);
-    struct disk_plan plan = {facts->available < KILL_BELOW, facts->reserve,
-                             MIN(until_full_ms, PAUSE_MAX_MS)};
+    const int64_t spare = facts->available - MAX(GROW_ABOVE, facts->size / 5);
+    const uint64_t inodes_min = facts->inodes / KILL_INODES_PART;
+    struct disk_plan plan = {facts->available < KILL_BELOW || facts->free_inodes < inodes_min,
+                             facts->reserve,
+                             MIN((facts->available - KILL_BELOW) / BYTES_PER_MS, PAUSE_MAX_MS)};
 
+    if (facts->inodes)
+        plan.pause_ms = MIN(plan.pause_ms, (int64_t)(facts->free_inodes / INODES_PER_MS));
+    plan.pause_ms = plan.kill_pods ? PAUSE_MIN_MS : MAX(plan.pause_ms, PAUSE_MIN_MS);
     if (facts->available < RELEASE_BELOW)
         plan.reserve = MAX(facts->reserve - (RELEASE_BELOW - facts->available), 0);
-    else if (facts->available > GROW_ABOVE && facts->reserve < wanted)
-        plan.reserve = MIN(facts->reserve + facts->available - GROW_ABOVE, wanted);
+    else if (spare > 0 && facts->reserve < wanted)
+        plan.reserve = MIN(facts->reserve + spare, wanted);
     return plan;
 }
 
@@ -123,9 +132,9 @@ static int protect(struct task *t, const char *data_dir, const glob_t *volumes, 
         t->next_ms = PAUSE_MAX_MS;
         return resize_reserve(path, reserve.st_size, 0, e);
     }
-    const struct disk_plan plan = disk_decide(
-        &(struct disk_facts){(int64_t)(fs.f_bavail * fs.f_frsize),
-                             (int64_t)((fs.f_bfree - fs.f_bavail) * fs.f_frsize), reserve.st_size});
+    const struct disk_plan plan = disk_decide(&(struct disk_facts){
+        (int64_t)(fs.f_bavail * fs.f_frsize), (int64_t)((fs.f_bfree - fs.f_bavail) * fs.f_frsize),
+        reserve.st_size, (int64_t)(fs.f_blocks * fs.f_frsize), fs.f_files, fs.f_favail});
     const int killed = plan.kill_pods ? kill_pods(volumes, e) : 0;
     t->next_ms = plan.pause_ms;
     /* A pod that is still dying would take what is released. */

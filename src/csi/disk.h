@@ -15,6 +15,8 @@ struct disk_facts {
     int64_t available; /* To an ordinary user such as etcd's. */
     int64_t root_only; /* The further free space, which a pod that runs as root can take too. */
     int64_t reserve;   /* The size of the file. */
+    int64_t size;
+    uint64_t inodes, free_inodes; /* Both are 0 if the file system has no limit. */
 };
 
 struct disk_plan {

@@ -116,21 +116,29 @@ static void claim_is_refused_with_its_cause(void **state)
 
 static void reserve_yields_to_etcd_and_grows_back(void **state)
 {
-    /* Available, only for root, and reserved, in MiB; then the plan. */
+    /* Sizes are in MiB. */
     static const struct {
         struct disk_facts facts;
         struct disk_plan plan;
     } cases[] = {
-        {{50000, 0, 0}, {false, 512, 2000}},     {{50000, 1000, 512}, {false, 1512, 2000}},
-        {{50000, 9000, 0}, {false, 4096, 2000}}, {{1112, 0, 0}, {false, 88, 300}},
-        {{512, 0, 100}, {false, 100, 100}},      {{511, 0, 512}, {true, 512, 100}},
-        {{200, 0, 512}, {true, 456, 100}},       {{0, 0, 100}, {true, 0, 100}},
+        {{50000, 0, 0}, {false, 512, 2000}},
+        {{50000, 1000, 512}, {false, 1512, 2000}},
+        {{50000, 9000, 0}, {false, 4096, 2000}},
+        {{1112, 0, 0}, {false, 88, 300}},
+        {{512, 0, 100}, {false, 100, 100}},
+        {{511, 0, 512}, {true, 512, 100}},
+        {{200, 0, 512}, {true, 456, 100}},
+        {{0, 0, 100}, {true, 0, 100}},
+        {{4100, 1000, 0, 20000}, {false, 100, 1794}},
+        {{50000, 0, 512, 0, 4000000, 100000}, {false, 512, 1000}},
+        {{50000, 0, 512, 0, 4000000, 99999}, {true, 512, 100}},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         const struct disk_facts *f = &cases[i].facts;
         const struct disk_plan plan = disk_decide(
-            &(struct disk_facts){f->available << 20, f->root_only << 20, f->reserve << 20});
+            &(struct disk_facts){f->available << 20, f->root_only << 20, f->reserve << 20,
+                                 f->size << 20, f->inodes, f->free_inodes});
         assert_int_equal(plan.kill_pods, cases[i].plan.kill_pods);
         assert_int_equal(plan.reserve, cases[i].plan.reserve << 20);
         assert_int_equal(plan.pause_ms, cases[i].plan.pause_ms);

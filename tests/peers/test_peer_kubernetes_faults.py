@@ -44,7 +44,7 @@ def test_the_pods_of_a_removed_machine_lose_their_logins(cluster):
 
 def test_status_names_a_pod_that_stays_pending(cluster):
     a = cluster.a
-    create(a, web_pod("nowhere", nodeSelector=dict(no="where")))
+    create(a, web_pod("nowhere", nodeSelector=dict(no="where")), *(web_pod(f"gated{n}", schedulingGates=[dict(name="a.test/gate")]) for n in range(20)))
     a.until("stead kubectl get pod nowhere -o yaml | grep Unschedulable")
     assert "nowhere" not in a.sh("stead status", status=None)
     long_ago = json.dumps(dict(status=dict(conditions=[dict(type="PodScheduled", lastTransitionTime="2020-01-01T00:00:00Z")])))

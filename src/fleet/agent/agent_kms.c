@@ -75,9 +75,10 @@ static enum pool_next run(struct pool_job *work)
     int r =
         fleet_load(f, &job->error) ?: secrets_transit(f, job->request, &job->response, &job->error);
 
-    if (fleet_is_transient(r) && (prover_call_servers(f, TRANSIT_ROUTE, job->request,
-                                                      &job->response, &(struct err){0}) == 0 ||
-                                  encrypt_with_copy(f, job->request, &job->response) == 0))
+    /* The copy comes first, because a server that hangs would use up the API server's patience. */
+    if (fleet_is_transient(r) && (encrypt_with_copy(f, job->request, &job->response) == 0 ||
+                                  prover_call_servers(f, TRANSIT_ROUTE, job->request,
+                                                      &job->response, &(struct err){0}) == 0))
         r = 0;
     const struct json *key = json_get(job->response, "key");
     job->result = r;

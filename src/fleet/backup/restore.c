@@ -17,6 +17,7 @@
 #include "fleet/cluster/access.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/identity.h"
+#include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/found.h"
 #include "fleet/machine/service.h"
 #include "fleet/pki/ca.h"
@@ -243,6 +244,7 @@ int restore_vault_login(struct fleet *f, const void *ctx, struct err *e)
                        "directory is missing here",
                        e->msg);
     r = r ?: access_set_up_vault(f, e) ?: revoke_namesake(f, e);
+    r = r ?: secrets_revoke_node(f, f->self.name, e);
     r = r ?: access_grant_vault(f, &f->self, cert, e) ?: vault_put_shares(f, from->shares, e);
     return r ?: old_logins_end(f, e) ?: root_token_revoke(f, e);
 }

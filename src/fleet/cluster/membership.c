@@ -7,6 +7,7 @@
 #include "fleet/core/cluster.h"
 #include "fleet/core/kube_rules.h"
 #include "fleet/kubernetes/kubernetes.h"
+#include "fleet/kubernetes/secrets.h"
 #include "fleet/status/report.h"
 
 #define STEP_DOWN_WAIT_S 5 /* vault gives its requests two seconds to end. */
@@ -83,9 +84,10 @@ static int grant_vault(struct fleet *f, struct machine *m, const struct work *w,
     return registry_check_not_replaced(f, m, e) ?: access_grant_vault(f, m, w->cert, e);
 }
 
+/* A removed machine may have had the same name. */
 static int add_node(struct fleet *f, struct machine *m, const struct work *w, struct err *e)
 {
-    return kubernetes_add_node(f, m, e);
+    return secrets_revoke_if_absent(f, m->name, e) ?: kubernetes_add_node(f, m, e);
 }
 
 static int add_learner(struct fleet *f, struct machine *m, const struct work *w, struct err *e)

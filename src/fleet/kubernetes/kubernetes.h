@@ -68,8 +68,10 @@ int kubernetes_check_api(struct fleet *f, const struct machine *server, struct e
 int kubernetes_check_health(struct fleet *f, struct err *e);
 /* Gives the PodList of this machine's Node. It fails as kubernetes_add_node does. */
 int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e);
-/* The same on a server, for as many pods without a Node as a report shows. Jobs are left out. */
-int kubernetes_list_unscheduled_pods(struct fleet *f, struct json **ret, struct err *e);
+/* The same on a server, for one page of the pods without a Node, except those of Jobs. The page is
+ * "" or the last one's metadata.continue. */
+int kubernetes_list_unscheduled_pods(struct fleet *f, const char *page, struct json **ret,
+                                     struct err *e);
 
 /* Only servers make Nodes, so a machine that was removed cannot come back with a certificate that
  * has not ended yet. Both may be repeated, and do nothing in a fleet without Kubernetes. They

@@ -103,11 +103,13 @@ int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e)
     return kubernetes_send(f, rq, 0, ret, e);
 }
 
-int kubernetes_list_unscheduled_pods(struct fleet *f, struct json **ret, struct err *e)
+int kubernetes_list_unscheduled_pods(struct fleet *f, const char *page, struct json **ret,
+                                     struct err *e)
 {
     const struct https_request rq = {
         .method = "GET",
-        .path = "/api/v1/pods?limit=16&fieldSelector=spec.nodeName%3D,spec.restartPolicy%3DAlways",
+        .path = text_fmt(&f->a, "/api/v1/pods?limit=16&continue=%s&fieldSelector=%s", page,
+                         "spec.nodeName%3D,spec.restartPolicy%3DAlways"),
         .timeout_ms = KUBE_QUICK_MS};
 
     return kubernetes_send(f, rq, 0, ret, e);

@@ -74,18 +74,23 @@ int secrets_connect_login(struct fleet *f, struct err *e)
     return r ?: vault_call(f, "POST", "auth/kubernetes/config", config, NULL, e);
 }
 
-/* The operator may have added Nodes that are no machines of the fleet. */
-static int revoke_if_removed(struct fleet *f, const char *name, struct err *e)
+int secrets_revoke_node(struct fleet *f, const char *name, struct err *e)
 {
-    struct json *node;
-    const int r = roster_find_name(&f->roster, name) ? 0 : kubernetes_get_node(f, name, &node, e);
-
-    if (r != ERR_NOT_FOUND)
-        return r;
+    if (!kube_has_addon(&f->roster.settings, ADDON_VAULT))
+        return 0;
     return vault_call(f, "PUT", text_fmt(&f->a, "sys/leases/revoke-prefix/" POD_LOGINS "%s", name),
                       text_object(&f->a, "sync", "false", NULL), NULL, e);
 }
 
+int secrets_revoke_if_absent(struct fleet *f, const char *name, struct err *e)
+{
+    struct json *node;
+    const int r = kubernetes_get_node(f, name, &node, e);
+
+    return r == ERR_NOT_FOUND ? secrets_revoke_node(f, name, e) : r;
+}
+
+/* The operator may have added Nodes that are no machines of the fleet. */
 int secrets_revoke_removed_nodes(struct fleet *f, struct err *e)
 {
     static uint64_t due_ns;
@@ -97,9 +102,9 @@ int secrets_revoke_removed_nodes(struct fleet *f, struct err *e)
         return 0;
     int r = vault_call(f, "GET", "sys/leases/lookup/" POD_LOGINS "?list=true", NULL, &list, e);
     json_each (key, json_get(json_get(list, "data"), "keys")) {
-        const struct slice name = slice_trim(key->text, "/");
-        if (r == 0 && name.n < key->text.n)
-            r = revoke_if_removed(f, text_copy(&f->a, name), e);
+        const char *name = text_copy(&f->a, slice_trim(key->text, "/"));
+        if (r == 0 && strlen(name) < key->text.n && !roster_find_name(&f->roster, name))
+            r = secrets_revoke_if_absent(f, name, e);
     }
     if (r < 0 && r != ERR_NOT_FOUND)
         return err_wrap(e, r, "revoke the logins of removed machines' pods");

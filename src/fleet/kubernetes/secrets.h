@@ -21,8 +21,12 @@
 int secrets_set_up_vault(struct fleet *f, struct err *e);
 /* Gives vault's login a token with which it asks the API about pods' tokens. */
 int secrets_connect_login(struct fleet *f, struct err *e);
-/* Revokes the tokens and leases that pods have got on Nodes that are gone. Their machines could
- * renew them for ever. It is a step of the agent's rounds, and does nothing in most. */
+/* Revokes the tokens and leases of a Node's pods, which a removed machine could renew for ever. */
+int secrets_revoke_node(struct fleet *f, const char *name, struct err *e);
+/* The same, but only if Kubernetes has no such Node. */
+int secrets_revoke_if_absent(struct fleet *f, const char *name, struct err *e);
+/* Does that for all names outside the roster. It is a step of the agent's rounds, and does nothing
+ * in most. */
 int secrets_revoke_removed_nodes(struct fleet *f, struct err *e);
 
 /* Makes the "key" that signs the tokens of service accounts, and with addons the "signer", a CA

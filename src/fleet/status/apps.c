@@ -8,6 +8,8 @@
 
 /* With 1,000 Nodes, the API servers get 33 requests a second, which their caches serve. */
 #define PERIOD_NS (30 * NS_PER_S)
+/* New and gated pods fill pages too, and a report has to be quick. */
+#define PAGES_MAX 8
 
 static int list_pods(struct fleet *f, struct app_list *list, struct err *e)
 {
@@ -33,15 +35,22 @@ static int list_pods(struct fleet *f, struct app_list *list, struct err *e)
 static int list_unscheduled(struct fleet *f, const struct facts *facts, struct app_list *list,
                             struct err *e)
 {
-    struct json *pods = NULL;
+    const size_t before = list->n;
+    const char *page = "";
 
     if (!settings_have_kubernetes(&f->roster.settings) || !facts->etcd.leader ||
         facts->etcd.leader != facts->etcd.id)
         return 0;
-    const int r = kubernetes_list_unscheduled_pods(f, &pods, e);
-    json_each (pod, json_get(pods, "items"))
-        app_add_unscheduled(&f->a, list, pod, fleet_now_s());
-    return r;
+    for (int i = 0; i < PAGES_MAX && list->n == before && (i == 0 || *page); i++) {
+        struct json *pods = NULL;
+        const int r = kubernetes_list_unscheduled_pods(f, page, &pods, e);
+        if (r < 0)
+            return r;
+        json_each (pod, json_get(pods, "items"))
+            app_add_unscheduled(&f->a, list, pod, fleet_now_s());
+        page = text_member(&f->a, json_get(pods, "metadata"), "continue");
+    }
+    return 0;
 }
 
 static const char *read_epoch(struct fleet *f)
