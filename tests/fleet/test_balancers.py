@@ -64,6 +64,7 @@ def test_a_frozen_vulcand_loses_the_address_and_status_says_so(site: Site) -> No
     site.w.sh(f"{HOLDS}; systemctl kill -s STOP stead-vulcand")
     site.a.until(HOLDS)
     site.a.until("stead status | grep 'w: stead-vip reports: check'")
+    assert "stead-vip reports: check" in site.w.sh("stead doctor", status=None)
     site.w.sh("systemctl kill -s CONT stead-vulcand")
 
 
@@ -94,6 +95,7 @@ def test_a_worker_that_has_lost_its_state_joins_and_serves_again(site: Site) -> 
     wait_tls_host(site.w)
     site.w.sh("systemctl stop stead-{fleet,vulcand,vip,skydns}; rm -r /var/lib/stead-{fleet,vulcand,skydns}/*")
     site.w.reboot()
+    assert "no state in" in site.w.sh("stead doctor", status=None)
     site.a.sh("stead remove w; stead config unset balancer-workers")
     site.w.sh(site.fleet.join_line["worker"])
     assert site.w.sh(TRACES) == ""

@@ -93,8 +93,15 @@ static bool check_membership(struct doctor *d)
     size_t refusing = 0, knowing = 0, twins = 0;
     struct err e = {0};
 
-    if (d->f->stage == STAGE_NONE)
+    if (d->f->stage == STAGE_NONE && access(MACHINE_FILE, F_OK) < 0)
         return false;
+    if (d->f->stage == STAGE_NONE) {
+        doctor_warning(d,
+                       "Check that its disk is mounted. If it is lost, 'stead remove' this machine "
+                       "on a server, and join again.",
+                       "this machine has a fleet's key, but no state in " STATE_DIR);
+        return true;
+    }
     if (d->f->stage != STAGE_MEMBER && fleet_load_member(d->f, ROLE_WORKER, &e) < 0)
         doctor_problem(d, "Mend first what else is found here.", "%s", e.msg);
     for (size_t i = 0; i < d->n_servers; i++) {
@@ -154,6 +161,10 @@ static bool check_health(struct doctor *d)
         const char *warning = status_clean(a, json_get_str(r->json, "warning"));
         if (*warning)
             doctor_problem(d, status_advice(warning) ?: "Its journal has more.", "%s", warning);
+        const char *floating = status_clean(a, json_get_str(r->json, "floating_problem"));
+        if (*floating)
+            doctor_warning(d, "'journalctl -u stead-vip' has its log.", "stead-vip reports: %s",
+                           floating);
     }
     return true;
 }
