@@ -157,7 +157,7 @@ int join_begin(struct fleet *f, const void *ctx, struct err *e)
 {
     const char *machine = NULL;
     /* A machine that has lost its state may have valid certificates of its former key's users. */
-    int r = balancer_end_former(f, e) ?: cert_remove_all(f, e);
+    int r = access(MACHINE_FILE, F_OK) < 0 ? 0 : balancer_end_former(f, e) ?: cert_remove_all(f, e);
 
     r = r ?: cert_new_machine(f, &machine, e) ?: fleet_save_roster(f, e);
     r = r ?: fleet_write_file(f, MACHINE_FILE, machine, 0600, NULL, e);
