@@ -118,6 +118,8 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
                        text_member(a, kubernetes, "issuer"), text_member(a, kubernetes, "disabled"),
                        json_get(kubernetes, "release"), json_get_bool(kubernetes, "addons", false),
                        json_get_bool(kubernetes, "plain_writes", false)},
+        .trusted = json_get_bool(obj, "trusted", false),
+        .allow_unencrypted = json_get_bool(obj, "allow_unencrypted", false),
         .known = obj};
     if (trust)
         ret->trust = (struct settings_trust){
@@ -225,6 +227,10 @@ struct json *settings_json(struct arena *a, const struct settings *s)
             json_set_cstr(part, "release", json_clone(a, s->kubernetes.release));
         else
             json_remove(part, SLICE_LIT("release"));
+    }
+    if (s->trusted) {
+        json_set_cstr(obj, "trusted", json_bool(a, true));
+        json_set_cstr(obj, "allow_unencrypted", json_bool(a, s->allow_unencrypted));
     }
     if (s->trust.serial) {
         struct json *part = roster_part(a, obj, "trust");

@@ -67,6 +67,8 @@ struct settings {
         bool plain_writes; /* Not all API servers can read encrypted Secrets yet. */
     } kubernetes;
     struct settings_trust trust;
+    bool trusted;           /* It was founded with `stead init --trusted`. This never changes. */
+    bool allow_unencrypted; /* A trusted fleet also admits machines without an encrypted disk. */
     int64_t revision;
     struct json *known;
 };
