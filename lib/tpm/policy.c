@@ -76,6 +76,21 @@ static size_t write_release(struct json_writer *w, const struct tpm_release *rel
     return n ?: 1;
 }
 
+static void write_images(struct json_writer *w, const struct tpm_policy *p)
+{
+    json_write_array(w);
+    for (size_t i = 0; i < p->n_images; i++) {
+        json_write_object(w);
+        json_write_str(member(w, "name"), slice_str(p->images[i].name));
+        if (p->images[i].key.n)
+            json_write_base64(member(w, "key"), p->images[i].key);
+        else
+            json_write_str(member(w, "digest"), slice_str(p->images[i].digest));
+        json_write_object_end(w);
+    }
+    json_write_array_end(w);
+}
+
 static int too_large(struct err *e)
 {
     return err_say(e, ERR_LIMIT, "a policy has at most %zu bytes: remove old releases",
@@ -110,6 +125,8 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
     for (size_t i = 0; i < p->n_releases;)
         i += write_release(w, &p->releases[i], p->n_releases - i);
     json_write_array_end(w);
+    if (p->n_images)
+        write_images(member(w, "images"), p);
     if (signature.n)
         json_write_base64(member(w, "signature"), signature);
     json_write_object_end(w);

@@ -68,6 +68,15 @@ struct tpm_policy_machine {
     const char *comment;
 };
 
+/* Allows the images that a key of cosign has signed, or one image by its digest. */
+struct tpm_policy_image {
+    /* With a key, this is the registry or repository that it may sign for, including those below.
+     * With a digest, it is only a comment. */
+    const char *name;
+    struct slice key;   /* A SubjectPublicKeyInfo in DER, or empty. */
+    const char *digest; /* It passes tpm_policy_is_image_digest, or is "" if there is a key. */
+};
+
 struct tpm_policy {
     int64_t serial;       /* A fleet takes only a higher one than it has. */
     bool required;        /* The fleet gives certificates only to attested machines. */
@@ -76,7 +85,12 @@ struct tpm_policy {
     struct tpm_release *releases;
     size_t n_ek_cas, n_machines, n_releases;
     struct slice signature; /* Empty until it is signed. */
+    struct tpm_policy_image *images;
+    size_t n_images;
 };
+
+/* Whether it is "sha256:" or, for an image ID of rkt, "sha512-", and 64 digits in lower case. */
+bool tpm_policy_is_image_digest(const char *text);
 
 /* Reads the company's public key from PEM. The caller frees it. Returns 0, or ERR_MALFORMED, also
  * for a key that is neither P-256 nor RSA 2048. */

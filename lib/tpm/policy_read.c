@@ -243,12 +243,35 @@ static void read_ca(struct reader *r, const struct json *value, void *ret)
         expected(r, value, "a certificate");
 }
 
+bool tpm_policy_is_image_digest(const char *text)
+{
+    const size_t at = strlen("sha256:"), digits = (size_t)2 * SHA256_BYTES;
+
+    return (strncmp(text, "sha256:", at) == 0 || strncmp(text, "sha512-", at) == 0) &&
+           strspn(text + at, "0123456789abcdef") == digits && !text[at + digits];
+}
+
+static void read_image(struct reader *r, const struct json *obj, void *ret)
+{
+    static const struct field fields[] = {
+        {"name", JSON_STR, true}, {"key", JSON_STR, true}, {"digest", JSON_STR, true}, {NULL}};
+    struct tpm_policy_image *image = ret;
+
+    if (!has_fields(r, obj, fields))
+        return;
+    image->name = read_text(r, json_get(obj, "name"));
+    image->key = read_base64(r, json_get(obj, "key"));
+    image->digest = read_text(r, json_get(obj, "digest"));
+    if (image->key.n ? *image->digest || !*image->name : !tpm_policy_is_image_digest(image->digest))
+        expected(r, obj, "either a name and a key, or a whole digest in lower case");
+}
+
 static void read_policy(struct reader *r, const struct json *obj, struct tpm_policy *p)
 {
-    static const struct field fields[] = {{"format", JSON_STR},          {"serial", JSON_NUM},
-                                          {"required", JSON_BOOL},       {"ek_cas", JSON_ARR, true},
-                                          {"machines", JSON_ARR, true},  {"releases", JSON_ARR},
-                                          {"signature", JSON_STR, true}, {NULL}};
+    static const struct field fields[] = {
+        {"format", JSON_STR},       {"serial", JSON_NUM},          {"required", JSON_BOOL},
+        {"ek_cas", JSON_ARR, true}, {"machines", JSON_ARR, true},  {"releases", JSON_ARR},
+        {"images", JSON_ARR, true}, {"signature", JSON_STR, true}, {NULL}};
     const struct json *machines = json_get(obj, "machines");
 
     if (!slice_eq_str(json_get_str(obj, "format"), TPM_POLICY_FORMAT))
@@ -262,6 +285,7 @@ static void read_policy(struct reader *r, const struct json *obj, struct tpm_pol
     p->ek_cas = read_list(r, json_get(obj, "ek_cas"), sizeof *p->ek_cas, read_ca, &p->n_ek_cas);
     p->machines = read_list(r, machines, sizeof *p->machines, read_machine, &p->n_machines);
     read_releases(r, json_get(obj, "releases"), p);
+    p->images = read_list(r, json_get(obj, "images"), sizeof *p->images, read_image, &p->n_images);
     p->signature = read_base64(r, json_get(obj, "signature"));
     const struct tpm_policy_machine *m = p->machines;
     for (const struct json *at = machines ? machines->first : NULL; at && r->result == 0;
