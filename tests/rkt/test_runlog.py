@@ -142,6 +142,21 @@ def test_the_manifest_is_hashed_with_a_salt(rkt, log):
     assert salt.stat().st_mode & 0o777 == log.file.stat().st_mode & 0o777 == 0o600
 
 
+def test_configuration_files_are_logged_and_measured(rkt, log):
+    record, digest = ("log", "record", "--source=stead apply"), "ab" * 32
+    for wrong in "/b", "/b=ab", f"={digest}", f"/b={digest}x":
+        assert "expected PATH=SHA256" in rkt(*record, "/a=", wrong, status=254).err
+    rkt(*record, f"/etc/a=b={digest}", "/etc/gone=")
+    assert [[json.loads(line)[key] for key in ("kind", "source", "path", "sha256")] for line in log.lines[1:]] == [
+        ["configuration", "stead apply", "/etc/a=b", digest], ["configuration", "stead apply", "/etc/gone", ""]]
+    log.anchor()
+    assert "PCR 15" not in log.verify("--exclusive-pcr").out
+    for mode, status, lines in ("require", 254, 4), ("off", 0, 4), ("try", 0, 5):
+        log.configure(mode, tpm=rkt.dir / "absent")
+        rkt(*record, "/a=", status=status)
+        assert len(log.lines) == lines
+
+
 def test_a_touched_line_is_named(log):
     for step in log.run, log.anchor, log.run, log.run, log.anchor:
         step()

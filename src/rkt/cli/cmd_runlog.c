@@ -1,5 +1,5 @@
 /*
- * log anchor, log key and log verify: the log of what ran.
+ * log anchor, log key, log record and log verify: the log of what ran.
  */
 #include "base/file.h"
 #include "base/rfc3339.h"
@@ -7,6 +7,7 @@
 #include "rkt/cli/table.h"
 #include "rkt/fetch/config.h"
 #include "rkt/runlog/anchor.h"
+#include "rkt/runlog/start.h"
 #include "rkt/runlog/verify.h"
 #include "tpm/ak.h"
 
@@ -16,7 +17,7 @@
 #define SHORT_IMAGE   19
 
 struct runlog_flags {
-    char *nonce, *key;
+    char *nonce, *key, *source;
     bool exclusive_pcr;
 };
 
@@ -83,6 +84,34 @@ static int run_key(const struct rkt *r, void *flags, int argc, char **argv, stru
                (const char *)pem.p);
     arena_deinit(&a);
     return pem.n ? 0 : err_set(e, -ENOMEM, "encode the key");
+}
+
+static int parse_file(const char *word, struct runlog_entry *entry, struct err *e)
+{
+    const char *equals = strrchr(word, '=');
+    const size_t digits = equals ? strspn(equals + 1, "0123456789abcdef") : 0;
+
+    if (!equals || equals == word || equals[1 + digits] ||
+        (digits && digits != (size_t)2 * SHA256_BYTES))
+        return err_say(e, -EINVAL, "%s: expected PATH=SHA256, with 64 lower-case digits or none",
+                       word);
+    entry->path = slice_of(word, (size_t)(equals - word));
+    entry->sha256 = slice_str(equals + 1);
+    return 0;
+}
+
+/* Each file takes the lock anew, so that a long list holds up no start. */
+static int run_record(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
+{
+    const struct runlog_flags *f = flags;
+    struct runlog_entry entry = {RUNLOG_CONFIGURATION, .source = slice_str(f->source)};
+    int rc = argc && entry.source.n ? 0 : ERR_USAGE;
+
+    for (int i = 0; rc == 0 && i < argc; i++)
+        rc = parse_file(argv[i], &entry, e);
+    for (int i = 0; rc == 0 && i < argc; i++)
+        rc = parse_file(argv[i], &entry, e) ?: runlog_record(r, &entry, e);
+    return rc;
 }
 
 /* ---- anywhere -------------------------------------------------------------------------------- */
@@ -217,6 +246,11 @@ static const struct opt anchor_opts[] = {
     OPT_END,
 };
 
+static const struct opt record_opts[] = {
+    OPT_STR("source", struct runlog_flags, source, .help = "what has written the files"),
+    OPT_END,
+};
+
 static const struct opt verify_opts[] = {
     OPT_STR("key", struct runlog_flags, key, .help = "file with the output of `rkt log key`"),
     OPT_STR("nonce", struct runlog_flags, nonce,
@@ -238,6 +272,14 @@ const struct command commands_runlog[] = {
      .text = "Keep the output on another machine, for `rkt log verify --key`.",
      .needs_root = true,
      .run = run_key},
+    {.name = "log record",
+     .arguments = "--source=TEXT PATH=[SHA256]...",
+     .help = "Log and measure configuration files",
+     .text = "A removed file has no digest. While the log is off, this does nothing.",
+     .opts = record_opts,
+     .size = sizeof(struct runlog_flags),
+     .needs_root = true,
+     .run = run_record},
     {.name = "log verify",
      .arguments = "--key=KEY FILE",
      .help = "Show what ran when, or where the log was touched",

@@ -7,7 +7,8 @@
 
 #define AT(field) offsetof(struct runlog_entry, field)
 
-static const char *const kinds[] = {[RUNLOG_START] = "start", [RUNLOG_ANCHOR] = "anchor"};
+static const char *const kinds[] = {
+    [RUNLOG_START] = "start", [RUNLOG_ANCHOR] = "anchor", [RUNLOG_CONFIGURATION] = "configuration"};
 
 /* The members that are slices. */
 static const struct member {
@@ -24,6 +25,9 @@ static const struct member {
     {"signer", AT(signer), RUNLOG_START},
     {"manifest", AT(manifest), RUNLOG_START},
     {"stage1", AT(stage1), RUNLOG_START},
+    {"source", AT(source), RUNLOG_CONFIGURATION},
+    {"path", AT(path), RUNLOG_CONFIGURATION},
+    {"sha256", AT(sha256), RUNLOG_CONFIGURATION},
     {"nonce", AT(nonce), RUNLOG_ANCHOR},
     {"quote", AT(quote.message), RUNLOG_ANCHOR, true},
     {"quoteSignature", AT(quote.signature), RUNLOG_ANCHOR, true},
@@ -50,7 +54,7 @@ int runlog_entry_write(const struct runlog_entry *entry, struct buf *out)
     char time[RFC3339_CHARS];
     struct json_writer w;
 
-    assert(entry->line > 0 && (entry->has_tpm || entry->kind == RUNLOG_START));
+    assert(entry->line > 0 && (entry->has_tpm || entry->kind != RUNLOG_ANCHOR));
     json_write_init(&w, out, 0);
     json_write_object(&w);
     json_write_u64(key(&w, "line"), entry->line);
@@ -98,12 +102,14 @@ static bool read_entry(struct arena *a, const struct json *v, struct runlog_entr
     const struct slice kind = json_get_str(v, "kind");
     const int64_t line = json_get_i64(v, "line", 0), counter = json_get_i64(v, "counter", -1),
                   boot = json_get_i64(v, "boot", -1);
-    const bool is_anchor = slice_eq_str(kind, kinds[RUNLOG_ANCHOR]);
+    enum runlog_kind found = ARRAY_LEN(kinds) - 1;
 
-    *ret = (struct runlog_entry){.kind = is_anchor ? RUNLOG_ANCHOR : RUNLOG_START,
+    while (found > 0 && !slice_eq_str(kind, kinds[found]))
+        found--;
+    *ret = (struct runlog_entry){.kind = found,
                                  .line = (uint64_t)line,
                                  .counter = (uint64_t)counter,
-                                 .has_tpm = is_anchor || json_get(v, "pcr"),
+                                 .has_tpm = found == RUNLOG_ANCHOR || json_get(v, "pcr"),
                                  .boot = (uint32_t)boot};
     for (size_t i = 0; i < ARRAY_LEN(members); i++)
         if (members[i].kind == ret->kind && !read_member(a, v, &members[i], ret))

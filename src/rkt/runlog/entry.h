@@ -15,7 +15,7 @@
 #define RUNLOG_LINE_MAX  (32 << 10) /* All texts fit, even if each byte is escaped to six. */
 #define RUNLOG_ARENA_MAX (4 << 20)  /* Parsing a line takes under 64 times its size. */
 
-enum runlog_kind { RUNLOG_START, RUNLOG_ANCHOR };
+enum runlog_kind { RUNLOG_START, RUNLOG_ANCHOR, RUNLOG_CONFIGURATION };
 
 struct runlog_entry {
     enum runlog_kind kind;
@@ -29,6 +29,8 @@ struct runlog_entry {
 
     /* Texts of a start. */
     struct slice pod, app, name, image, digest, signer, manifest, stage1;
+    /* Texts of a configuration. The hash is empty if the file was removed. */
+    struct slice source, path, sha256;
 
     /* An anchor has these. The nonce is an auditor's text, and usually empty. */
     struct slice nonce;

@@ -22,7 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
         assert(r == 0 || r == ERR_MALFORMED);
         buf_clear(&out);
-        if (r == 0 && entry.kind == RUNLOG_START)
+        if (r == 0 && entry.kind != RUNLOG_ANCHOR)
             assert(runlog_entry_write(&entry, &out) == 0);
     }
     arena_deinit(&a);

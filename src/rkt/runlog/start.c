@@ -12,8 +12,8 @@
 
 struct starting {
     const struct config *config;
-    const struct pod *pod;
-    struct tpm *tpm; /* NULL once it has failed */
+    const struct pod *pod; /* It is NULL for a configuration. */
+    struct tpm *tpm;       /* NULL once it has failed */
     struct runlog_tail tail;
     uint32_t boot;
     char manifest_hash[2 * SHA256_BYTES];
@@ -32,7 +32,8 @@ static int after_tpm(struct starting *s, int r, const struct err *e)
 {
     if (r < 0)
         tpm_close(take_ptr(&s->tpm));
-    return tolerate(s->config, r, "this start is not measured", e);
+    return tolerate(s->config, r,
+                    s->pod ? "this start is not measured" : "this file is not measured", e);
 }
 
 /* A plain hash would let a reader of the log test guesses at the passwords in a manifest. The salt
@@ -113,9 +114,18 @@ static int log_app(struct starting *s, struct arena *a, const struct pod_app *ap
     return append_and_extend(s, &entry, e);
 }
 
-static int log_apps(struct starting *s, struct arena *a, const char *only, struct err *e)
+/* The first command precedes the lock, so that starts wait for a silent TPM side by side. */
+static int open_log(struct starting *s, struct err *e)
 {
     const struct config *c = s->config;
+    const int r = tpm_open(c->log_tpm.text, c->log_timeout_ms, &s->tpm, e)
+                      ?: tpm_reset_count(s->tpm, &s->boot, e);
+
+    return after_tpm(s, r, e) ?: runlog_tail_open(&s->tail, c->log_file.text, e);
+}
+
+static int log_apps(struct starting *s, struct arena *a, const char *only, struct err *e)
+{
     cleanup_buf struct buf text = {.max = MANIFEST_MAX};
     struct pod_manifest m;
     int r = file_read(s->pod->fd, "pod", &text);
@@ -125,11 +135,7 @@ static int log_apps(struct starting *s, struct arena *a, const char *only, struc
     r = pod_manifest_parse(a, buf_slice(&text), &m, e);
     if (r < 0 || m.napps == 0)
         return r;
-    /* The first command precedes the lock, so that starts wait for a silent TPM side by side. */
-    r = tpm_open(c->log_tpm.text, c->log_timeout_ms, &s->tpm, e)
-            ?: tpm_reset_count(s->tpm, &s->boot, e);
-    r = after_tpm(s, r, e) ?: runlog_tail_open(&s->tail, c->log_file.text, e);
-    r = r ?: hash_manifest(s, buf_slice(&text), e);
+    r = open_log(s, e) ?: hash_manifest(s, buf_slice(&text), e);
     for (size_t i = 0; r == 0 && i < m.napps; i++)
         if (!only || strcmp(m.apps[i].name, only) == 0)
             r = log_app(s, a, &m.apps[i], e);
@@ -151,4 +157,19 @@ int runlog_start(const struct rkt *r, const struct pod *p, const char *app, stru
     runlog_tail_close(&s.tail);
     tpm_close(s.tpm);
     return rc < 0 ? err_wrap(e, ERR_UNAVAILABLE, "log.d requires that each start is logged") : 0;
+}
+
+int runlog_record(const struct rkt *r, struct runlog_entry *entry, struct err *e)
+{
+    cleanup_config struct config c = {0};
+    struct starting s = {&c, .tail.fd = -1};
+    int rc = config_load(r, CONFIG_LOG, &c, e);
+
+    if (rc < 0 || c.log_mode == RUNLOG_OFF)
+        return rc;
+    rc = tolerate(&c, open_log(&s, e) ?: append_and_extend(&s, entry, e), "this file is not logged",
+                  e);
+    runlog_tail_close(&s.tail);
+    tpm_close(s.tpm);
+    return rc < 0 ? err_wrap(e, ERR_UNAVAILABLE, "log.d requires that each file is logged") : 0;
 }

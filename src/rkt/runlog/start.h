@@ -8,6 +8,7 @@
 #define RKT_RUNLOG_START_H
 
 #include "rkt/pod/pod.h"
+#include "rkt/runlog/entry.h"
 
 /* Logs one app of the pod, or all if app is NULL, as the configuration says. The caller holds a
  * lock under which the pod's manifest cannot change. It blocks on the disk and the TPM.
@@ -16,5 +17,7 @@
  * the mode "try" perhaps after a warning on stderr, ERR_UNAVAILABLE if they may not, or an error of
  * config_load. */
 int runlog_start(const struct rkt *r, const struct pod *p, const char *app, struct err *e);
+/* Logs and measures an entry of the kind RUNLOG_CONFIGURATION, with the same results. */
+int runlog_record(const struct rkt *r, struct runlog_entry *entry, struct err *e);
 
 #endif

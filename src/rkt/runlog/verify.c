@@ -147,7 +147,7 @@ static void follow_pcr(struct verifier *v, const struct runlog_entry *entry, str
     v->pcr.boot = entry->boot;
     memcpy(v->pcr.before, entry->pcr, SHA256_BYTES);
     memcpy(v->pcr.after, entry->pcr, SHA256_BYTES);
-    if (entry->kind == RUNLOG_START) {
+    if (entry->kind != RUNLOG_ANCHOR) {
         sha256(line, digest);
         tpm_pcr_extend(v->pcr.after, digest);
     }
