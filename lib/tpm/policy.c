@@ -118,6 +118,8 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
         write_digest(member(w, "ek"), p->machines[i].ek);
         json_write_str(member(w, "role"), slice_str(p->machines[i].server ? "server" : "worker"));
         json_write_str(member(w, "comment"), slice_str(p->machines[i].comment));
+        if (p->machines[i].has_volume)
+            write_digest(member(w, "volume"), p->machines[i].volume);
         json_write_object_end(w);
     }
     json_write_array_end(w);

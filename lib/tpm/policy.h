@@ -37,6 +37,9 @@
 #define TPM_PCR_GRUB_COMMANDS 8
 #define TPM_PCR_GRUB_FILES    9
 #define TPM_GRUB_PCRS         (1U << TPM_PCR_GRUB_COMMANDS | 1U << TPM_PCR_GRUB_FILES)
+/* The initrd of an encrypted release extends it by a secret of the data volume, without an event.
+ */
+#define TPM_PCR_VOLUME 14
 /* So much of an endorsement key's hash tells apart the TPMs that a policy accepts. */
 #define TPM_OWNER_BYTES 6
 
@@ -66,6 +69,8 @@ struct tpm_policy_machine {
     uint8_t ek[SHA256_BYTES]; /* The hash of the endorsement key's SubjectPublicKeyInfo. */
     bool server;              /* It may be a server, and not only a worker. */
     const char *comment;
+    bool has_volume;
+    uint8_t volume[SHA256_BYTES]; /* The value that its TPM_PCR_VOLUME must have. */
 };
 
 /* Allows the images that a key of cosign has signed, or one image by its digest. */

@@ -219,15 +219,21 @@ static void read_releases(struct reader *r, const struct json *list, struct tpm_
 
 static void read_machine(struct reader *r, const struct json *obj, void *ret)
 {
-    static const struct field fields[] = {
-        {"ek", JSON_STR}, {"role", JSON_STR}, {"comment", JSON_STR, true}, {NULL}};
-    const struct json *role = json_get(obj, "role");
+    static const struct field fields[] = {{"ek", JSON_STR},
+                                          {"role", JSON_STR},
+                                          {"comment", JSON_STR, true},
+                                          {"volume", JSON_STR, true},
+                                          {NULL}};
+    const struct json *role = json_get(obj, "role"), *volume = json_get(obj, "volume");
     struct tpm_policy_machine *machine = ret;
 
     if (!has_fields(r, obj, fields))
         return;
     read_digest(r, json_get(obj, "ek"), machine->ek);
     machine->comment = read_text(r, json_get(obj, "comment"));
+    machine->has_volume = volume != NULL;
+    if (volume)
+        read_digest(r, volume, machine->volume);
     machine->server = slice_eq_str(role->text, "server");
     if (!machine->server && !slice_eq_str(role->text, "worker"))
         expected(r, role, "server or worker");

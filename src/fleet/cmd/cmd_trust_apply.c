@@ -126,25 +126,29 @@ static size_t foresee_refusals(struct fleet *f, const struct tpm_policy *p)
     return refused;
 }
 
-/* A server of release 0.3 cannot read private entries, and would refuse every machine. It is known
- * by lacking the route that came with them, which the others refuse for its empty body. */
+/* A server of release 0.3 cannot read private entries or volumes, and would refuse every machine.
+ * It is known by lacking the route that came with them, which the others refuse for its empty body.
+ */
 static int check_servers_can_read(struct fleet *f, const struct change *c, struct err *e)
 {
-    bool has_private = false;
+    const char *unknown = NULL;
     size_t n = 0;
 
     for (size_t i = 0; i < c->policy.n_releases; i++)
-        has_private |= c->policy.releases[i].is_private;
-    if (!has_private)
+        if (c->policy.releases[i].is_private)
+            unknown = "a release with \"machines\"";
+    for (size_t i = 0; i < c->policy.n_machines; i++)
+        if (c->policy.machines[i].has_volume)
+            unknown = "a machine's \"volume\"";
+    if (!unknown)
         return 0;
     const struct report *reports =
         report_gather_path(f, ROLE_SERVER, NEXT_BOOT_CHECK_ROUTE, WAIT_S * 1000, &n);
     for (const struct report *r = reports; r < reports + n; r++) {
         if (r->code == ERR_UNIMPLEMENTED)
             return err_say(e, ERR_CONFIG,
-                           "the server %s cannot read a release with \"machines\": upgrade stead "
-                           "on all servers first",
-                           r->machine->name);
+                           "the server %s cannot read %s: upgrade stead on all servers first",
+                           r->machine->name, unknown);
         if (r->failure && r->code != ERR_USAGE && !c->options->force)
             return err_say(e, ERR_CONFIG,
                            "the server %s cannot be checked (if it has this version of stead, give "

@@ -1,4 +1,5 @@
 #include "fleet/cmd/command.h"
+#include "fleet/trust/os_files.h"
 #include "fleet/trust/policy_file.h"
 
 struct options {
@@ -57,6 +58,10 @@ static int explain(struct fleet *f, const struct tpm_release *wanted, const stru
         printf("\nPCR %u differs from the release '%s':\n", pcr, wanted->name);
         print_digest(f, "expected", wanted->pcrs.value[pcr]);
         print_digest(f, "found", pcrs->value[pcr]);
+        if (pcr == TPM_PCR_VOLUME && access(OS_RUN_DIR, F_OK) == 0) {
+            puts("It names this machine's volume. 'stead trust learn' adds an entry without it.");
+            continue;
+        }
         const bool has_events = tpm_pcrs_measured(&wanted->pcrs) >> pcr & 1
                                     ? tpm_release_next_event(wanted, pcr, NULL) != NULL
                                     : wanted->n_events > 0;

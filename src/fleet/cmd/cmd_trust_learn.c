@@ -3,6 +3,7 @@
 #include "fleet/client/unit.h"
 #include "fleet/cmd/command.h"
 #include "fleet/trust/next_boot.h"
+#include "fleet/trust/os_files.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/update/admission.h"
 
@@ -80,6 +81,40 @@ static struct tpm_policy_machine *add_machine(struct fleet *f, struct tpm_policy
         p->machines = append(f, p->machines, &p->n_machines, &m, sizeof m);
     }
     return tpm_policy_find_machine(p, claim->ek_hash);
+}
+
+static int set_volume(struct tpm_policy_machine *m, const struct claim *claim, struct err *e)
+{
+    const uint8_t *value = claim->pcrs.value[TPM_PCR_VOLUME];
+
+    if (!claim->encrypted && access(OS_VOLUME_FILE, F_OK) == 0)
+        return err_say(e, ERR_CONFIG,
+                       "PCR %d does not name this machine's encrypted volume: reboot with this TPM",
+                       TPM_PCR_VOLUME);
+    if (m->has_volume && !claim->encrypted)
+        return err_say(e, ERR_CONFIG,
+                       "the policy has an encrypted volume for this TPM, but the disk is plain: if "
+                       "you have reinstalled the machine that way, delete its \"volume\"");
+    if (m->has_volume && memcmp(m->volume, value, sizeof m->volume) != 0)
+        fprintf(stderr, "Warning: the policy had another volume for this TPM. Sign it only if you "
+                        "have reinstalled the machine.\n");
+    m->has_volume = claim->encrypted;
+    memcpy(m->volume, value, sizeof m->volume);
+    return 0;
+}
+
+/* Under a release of stead, that register differs between machines or changes at their conversion.
+ */
+static int omit_volume(struct tpm_pcrs *pcrs, bool exact, struct err *e)
+{
+    if (access(OS_RUN_DIR, F_OK) < 0)
+        return 0;
+    if (!exact)
+        pcrs->mask &= ~(1U << TPM_PCR_VOLUME);
+    if (tpm_pcrs_measured(pcrs) >> TPM_PCR_VOLUME & 1)
+        return err_say(e, ERR_USAGE, "PCR %d names this machine's volume: leave it out of --pcrs",
+                       TPM_PCR_VOLUME);
+    return 0;
 }
 
 /* A register that the user has once added to the default ones goes on counting. */
@@ -162,7 +197,7 @@ static int add_release(struct fleet *f, const struct options *o, struct tpm_poli
         return r;
     if (release->not_after_s)
         fprintf(stderr, "The new entry gets the not_after of the release that it admits.\n");
-    if (!exact && p->n_releases && p->releases[p->n_releases - 1].pcrs.mask != release->pcrs.mask)
+    if (!exact && p->n_releases && release->pcrs.mask & ~p->releases[p->n_releases - 1].pcrs.mask)
         fprintf(stderr,
                 "Unlike the last entry, the new one has all of the PCRs " DEFAULT_PCRS ".\n");
     admission_reserve(&f->a, p, 1);
@@ -199,6 +234,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (o->role)
         machine->server = role == ROLE_SERVER;
     r = choose_pcrs(&policy, o->pcrs, &release.pcrs.mask, e);
+    r = r ?: omit_volume(&release.pcrs, o->pcrs != NULL, e) ?: set_volume(machine, &claim, e);
     if (r == 0 && !o->next_boot)
         r = set_events(f, o, &log, &release, e);
     const char *kernel = next.name ?: forecast_booted_name(&f->a, &log);
@@ -210,6 +246,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r == 0)
         printf("%s lists the TPM %.12s for a %s, and the release '%s'.\n", args[0], claim.ek_text,
                role_names[machine->server ? ROLE_SERVER : ROLE_WORKER], release.name);
+    if (r == 0 && claim.encrypted)
+        printf("The TPM is accepted only with the encrypted volume %.12s.\n", claim.volume);
     return r;
 }
 

@@ -93,6 +93,8 @@ int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct 
         ret->tpm =
             (struct machine_tpm){text_member(a, tpm, "ek"), text_member(a, tpm, "release"),
                                  json_get_i64(tpm, "since_s", 0), json_get_i64(tpm, "last_s", 0)};
+    if (json_get(tpm, "volume"))
+        ret->tpm.volume = text_member(a, tpm, "volume");
     if (!is_fingerprint(ret->key) || (tpm && !is_fingerprint(ret->tpm.ek)))
         return err_say(e, ERR_MALFORMED, "the key of machine %s is no fingerprint", ret->name);
     return 0;
@@ -190,6 +192,8 @@ struct json *machine_json(struct arena *a, const struct machine *m)
         json_set_cstr(part, "release", json_cstr(a, m->tpm.release));
         json_set_cstr(part, "since_s", json_i64(a, m->tpm.since_s));
         json_set_cstr(part, "last_s", json_i64(a, m->tpm.last_s));
+        if (m->tpm.volume)
+            json_set_cstr(part, "volume", json_cstr(a, m->tpm.volume));
     }
     return obj;
 }

@@ -23,6 +23,7 @@ extern const char *const role_names[], *const storage_names[];
 struct machine_tpm {
     const char *ek, *release; /* Both are NULL until the machine has been attested. */
     int64_t since_s, last_s;  /* The times of the first and the last quote that it sent unasked. */
+    const char *volume; /* PCR 14 in hexadecimal, or NULL until an encrypted volume is pinned. */
 };
 
 struct machine {

@@ -13,6 +13,7 @@ int claim_identify(struct arena *a, struct claim *c, struct err *e)
         return ERR_USAGE;
     sha256(pkey_der(a, key, PKEY_SPKI), c->ek_hash);
     c->ek_text = text_hex(a, slice_of(c->ek_hash, sizeof c->ek_hash));
+    c->volume = text_hex(a, slice_of(c->pcrs.value[TPM_PCR_VOLUME], SHA256_BYTES));
     return 0;
 }
 
@@ -24,7 +25,8 @@ int claim_read(struct arena *a, const struct json *obj, struct claim *ret, struc
                           text_member_bytes(a, obj, "ak"),
                           text_member_bytes(a, obj, "ek_cert"),
                           {TPM_POLICY_PCRS},
-                          .ek_chain = text_member_bytes(a, obj, "ek_chain")};
+                          .ek_chain = text_member_bytes(a, obj, "ek_chain"),
+                          .encrypted = json_get_bool(obj, "encrypted", false)};
     if (values.n != PCR_BYTES)
         return err_say(e, ERR_USAGE, "expected the values of the PCRs " TPM_POLICY_PCRS_TEXT);
     for (unsigned pcr = 0; pcr < TPM_PCR_COUNT; pcr++)
@@ -44,9 +46,11 @@ struct json *claim_json(struct arena *a, const struct claim *c)
         if (TPM_POLICY_PCRS >> pcr & 1)
             values =
                 text_join(a, values, "", text_hex(a, slice_of(c->pcrs.value[pcr], SHA256_BYTES)));
-    return text_object(a, "ek", text_hex(a, c->ek), "ak", text_hex(a, c->ak), "ek_cert",
-                       text_hex(a, c->ek_cert), "ek_chain", text_hex(a, c->ek_chain), "pcrs",
-                       values, NULL);
+    struct json *obj = text_object(a, "ek", text_hex(a, c->ek), "ak", text_hex(a, c->ak), "ek_cert",
+                                   text_hex(a, c->ek_cert), "ek_chain", text_hex(a, c->ek_chain),
+                                   "pcrs", values, NULL);
+    json_set_cstr(obj, "encrypted", json_bool(a, c->encrypted));
+    return obj;
 }
 
 struct ticket {
@@ -164,23 +168,45 @@ static int check_same_tpm(const struct tpm_policy *p, const struct claim *c,
                    m->name, m->tpm.ek, c->ek_text);
 }
 
+/* Anybody can make a volume that a signed release opens, so a machine has to keep its own. Gives
+ * the volume to pin, or NULL. */
+static int check_volume(const struct tpm_policy *p, const struct claim *c, const struct machine *m,
+                        const char **ret, struct err *e)
+{
+    const struct tpm_policy_machine *listed = tpm_policy_find_machine(p, c->ek_hash);
+    const bool in_policy = listed && listed->has_volume;
+    char text[2 * SHA256_BYTES + 1] = "";
+    const char *wanted = in_policy ? text : m->tpm.volume;
+
+    if (in_policy)
+        hex_encode(listed->volume, SHA256_BYTES, text);
+    if (wanted && strcmp(wanted, c->volume) != 0)
+        return err_say(e, ERR_PERMISSION_DENIED,
+                       "PCR %d is %.12s, where %s has the volume %.12s: the data partition is %s",
+                       TPM_PCR_VOLUME, c->volume, in_policy ? "the policy" : "the machine's record",
+                       wanted, c->encrypted ? "another one" : "not encrypted, or was not measured");
+    *ret = wanted || c->encrypted ? c->volume : NULL;
+    return 0;
+}
+
 int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
                        const struct applicant *who, struct machine *m, struct err *e)
 {
     const struct claim *c = who->claim;
     const struct tpm_release *release = NULL;
+    const char *volume = NULL;
 
     if (!c)
         return who->invited && !p->required
                    ? 0
                    : err_say(e, ERR_PERMISSION_DENIED, "the fleet requires the quote of a TPM");
     int r = check_ek(p, who, m->role, e) ?: check_same_tpm(p, c, m, e);
-    r = r ?: roster_check_tpm(roster, m, c->ek_text, e);
+    r = r ?: roster_check_tpm(roster, m, c->ek_text, e) ?: check_volume(p, c, m, &volume, e);
     if (r < 0)
         return r;
     if (tpm_policy_match(p, c->ek_hash, &c->pcrs, who->now_s, &release, e) < 0)
         return ERR_PERMISSION_DENIED;
-    m->tpm =
-        (struct machine_tpm){c->ek_text, release->name, m->tpm.since_s ?: who->now_s, who->now_s};
+    m->tpm = (struct machine_tpm){c->ek_text, release->name, m->tpm.since_s ?: who->now_s,
+                                  who->now_s, volume};
     return 0;
 }

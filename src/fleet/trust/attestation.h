@@ -28,9 +28,13 @@ struct claim {
     uint8_t ek_hash[SHA256_BYTES];
     const char *ek_text;   /* The same in hexadecimal. */
     struct slice ek_chain; /* As tpm_ek_chain gives it. */
+    const char *volume;    /* TPM_PCR_VOLUME in hexadecimal. */
+    /* It says that this names an encrypted volume. No quote covers that, so it can only pin a
+     * volume, and never release one. */
+    bool encrypted;
 };
 
-/* Sets ek_hash and ek_text from ek. Both return 0 or ERR_USAGE. */
+/* Sets ek_hash and ek_text from ek, and volume from pcrs. Both return 0 or ERR_USAGE. */
 int claim_identify(struct arena *a, struct claim *c, struct err *e);
 int claim_read(struct arena *a, const struct json *obj, struct claim *ret, struct err *e);
 struct json *claim_json(struct arena *a, const struct claim *c);

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "fleet/client/api.h"
+#include "fleet/trust/os_files.h"
 #include "tpm/ak.h"
 
 /* A chip that has not stored its endorsement key has to find the primes again. */
@@ -31,6 +32,17 @@ static int failed(struct err *e)
     return err_wrap(e, ERR_CONFIG, "attest this machine");
 }
 
+/* A value that the initrd has not measured must not be pinned, since the next boot would lack it.
+ */
+static int read_volume(struct fleet *f, struct claim *c, struct err *e)
+{
+    const char *line;
+    const int r = fleet_read_file(f, OS_VOLUME_FILE, &line, e);
+
+    c->encrypted = r == 0 && strcmp(line, text_fmt(&f->a, "%s\n", c->volume)) == 0;
+    return r == -ENOENT ? 0 : r;
+}
+
 int prover_claim(struct fleet *f, const char *path, struct claim *ret, struct err *e)
 {
     cleanup_tpm struct tpm *tpm = NULL;
@@ -43,7 +55,7 @@ int prover_claim(struct fleet *f, const char *path, struct claim *ret, struct er
     r = r ?: tpm_ek_chain(tpm, &f->a, &ret->ek_chain, e);
     ret->ek = slice_of(arena_dup(&f->a, ek.p, ek.n), ek.n);
     ret->ak = slice_of(arena_dup(&f->a, ak.p, ak.n), ak.n);
-    r = r ?: claim_identify(&f->a, ret, e);
+    r = r ?: claim_identify(&f->a, ret, e) ?: read_volume(f, ret, e);
     return r < 0 ? failed(e) : 0;
 }
 

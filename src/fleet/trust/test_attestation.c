@@ -66,6 +66,57 @@ static void a_policy_decides_by_tpm_role_and_token(void **state)
     }
 }
 
+static const char *volume_text(uint8_t first)
+{
+    return text_fmt(&arena, "%02x%062d", first, 0);
+}
+
+static void a_machine_keeps_its_volume(void **state)
+{
+    /* A volume is given by its first byte, and 0 is none. */
+    static const struct {
+        uint8_t policy, record, quoted;
+        bool encrypted;
+        uint8_t pinned;
+        const char *refusal;
+    } cases[] = {
+        {0, 0, 0, false, 0},
+        {0, 0, 1, false, 0}, /* It has shim, or awaits its conversion. */
+        {0, 0, 1, true, 1},
+        {0, 1, 1, false, 1},
+        {0, 1, 2, true, 1, "record has the volume 01"},
+        {0, 1, 0, false, 1, "not encrypted"},
+        {1, 0, 1, false, 1},
+        {1, 0, 0, false, 0, "not encrypted"},
+        {1, 2, 1, true, 1},
+        {1, 2, 2, true, 2, "policy has the volume 01"},
+    };
+    struct tpm_release release = {"r", .pcrs.mask = 1};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct tpm_policy_machine listed = {.has_volume = cases[i].policy,
+                                            .volume = {cases[i].policy}};
+        const struct tpm_policy p = {
+            .machines = &listed, .n_machines = 1, .releases = &release, .n_releases = 1};
+        const struct claim claim = {.pcrs.mask = TPM_POLICY_PCRS,
+                                    .ek_text = volume_text(0),
+                                    .volume = volume_text(cases[i].quoted),
+                                    .encrypted = cases[i].encrypted};
+        for (uint8_t old_tpm = 0; old_tpm < 2; old_tpm++) {
+            struct machine m = {
+                "m", .tpm = {volume_text(old_tpm),
+                             .volume = cases[i].record ? volume_text(cases[i].record) : NULL}};
+            struct err e = {0};
+            const int r = attestation_decide(&p, &(struct roster){.machines = &m},
+                                             &(struct applicant){&claim}, &m, &e);
+            if (cases[i].refusal ? r == 0 || !strstr(e.msg, cases[i].refusal) : r < 0)
+                fail_msg("case %zu: %s", i, e.msg);
+            assert_string_equal(m.tpm.volume ?: "",
+                                cases[i].pinned ? volume_text(cases[i].pinned) : "");
+        }
+    }
+}
+
 static struct slice new_area(enum tpm_key_use use, struct tpm_public *room)
 {
     cleanup_pkey EVP_PKEY *key =
@@ -115,6 +166,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_policy_decides_by_tpm_role_and_token),
+        cmocka_unit_test(a_machine_keeps_its_volume),
         cmocka_unit_test(a_challenge_ends_and_holds_only_for_its_keys),
     };
 

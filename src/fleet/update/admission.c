@@ -6,6 +6,9 @@
 #define PCR_KERNEL_INPUTS 9
 #define PCR_GRUB_COMMANDS 8
 #define CHANGING_PCRS     (BIT(PCR_BOOT_PROGRAMS) | BIT(PCR_KERNEL_INPUTS) | BIT(PCR_KERNEL_IMAGE))
+/* A computed entry lacks these. An encrypted release extends the second differently on each
+ * machine. */
+#define OMITTED_PCRS (BIT(PCR_KERNEL_INPUTS) | BIT(TPM_PCR_VOLUME))
 /* These hold the order of the boot entries, and the partitions of the disk that was booted. */
 #define UNPREDICTABLE_PCRS (BIT(1) | BIT(5))
 /* The events of a boot by GRUB take some 20 KB, and only explain a refusal. */
@@ -47,7 +50,7 @@ static bool has_successor(const struct tpm_policy *p, const struct tpm_release *
     for (const struct tpm_release *entry = p->releases; entry < p->releases + p->n_releases;
          entry++)
         if (describes(entry, next) && !has_ended(entry, now_s) &&
-            !(tpm_pcrs_differing(&entry->pcrs, &last->pcrs) & ~CHANGING_PCRS))
+            !(tpm_pcrs_differing(&entry->pcrs, &last->pcrs) & ~(CHANGING_PCRS | OMITTED_PCRS)))
             return true;
     return false;
 }
@@ -104,7 +107,7 @@ static struct tpm_release derive(struct arena *a, const struct tpm_release *entr
 {
     struct tpm_release r = {next->name, .pcrs = entry->pcrs};
 
-    r.pcrs.mask &= ~BIT(PCR_KERNEL_INPUTS);
+    r.pcrs.mask &= ~OMITTED_PCRS;
     r.events = arena_alloc(a, (entry->n_events + next->n_events) * sizeof *r.events);
     assert(r.events);
     for (size_t i = 0; i < entry->n_events; i++) {
@@ -113,7 +116,7 @@ static struct tpm_release derive(struct arena *a, const struct tpm_release *entr
             memcpy(event.digest, next->measurements.image, SHA256_BYTES);
         else if (event.pcr == PCR_BOOT_PROGRAMS && is_same(event.digest, last->kernel))
             memcpy(event.digest, next->kernel, SHA256_BYTES);
-        if (event.pcr != PCR_KERNEL_INPUTS && event.pcr != PCR_KERNEL_IMAGE)
+        if (!(BIT(event.pcr) & OMITTED_PCRS) && event.pcr != PCR_KERNEL_IMAGE)
             r.events[r.n_events++] = event;
     }
     for (size_t i = 0; r.pcrs.mask & BIT(PCR_KERNEL_IMAGE) && i < next->n_events; i++)

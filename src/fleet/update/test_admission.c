@@ -63,7 +63,8 @@ static bool covers(const struct tpm_policy *p, const char *name,
 
 static void the_next_release_fits_before_it_has_booted(void **state)
 {
-    static const uint32_t masks[] = {USUAL, BIT(0) | BIT(4), BIT(0) | BIT(7) | BIT(11)};
+    static const uint32_t masks[] = {USUAL, USUAL | BIT(14), BIT(0) | BIT(4),
+                                     BIT(0) | BIT(7) | BIT(11)};
     const struct release one = named("1"), two = named("2"), three = named("3");
 
     for (size_t i = 0; i < ARRAY_LEN(masks); i++) {
@@ -80,6 +81,7 @@ static void the_next_release_fits_before_it_has_booted(void **state)
         assert_true(covers(&p, "2", &one.measurements, 0));
         assert_false(covers(&p, "0", &two.measurements, 0));
         assert_false(covers(&p, "unknown", &two.measurements, 0));
+        assert_false(p.releases[p.n_releases - 1].pcrs.mask & BIT(TPM_PCR_VOLUME));
         /* An entry that was computed serves for the one after it. */
         assert_int_equal(admission_add(&arena, &p, &two, &three, 100, &e), 2);
         assert_true(fits(&p, "y", "3"));
