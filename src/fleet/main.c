@@ -48,6 +48,7 @@ static const struct command *const commands[] = {
     &command_status,
     &command_token,
     &command_trust_admit,
+    &command_trust_allow,
     &command_trust_collect,
     &command_trust_apply,
     &command_trust_check,

@@ -60,14 +60,19 @@ def tpms(booted, certified=True):
         yield booted
 
 
-def admit(server, release, *machines):
-    """Applies a policy that also has these machines as they are now, in either role. The server keeps it, and its key."""
+def signed_policy(server, release, *machines):
+    """Signs a policy that also has these machines as they are now, in either role. The server keeps it, and its key."""
     server.sh("test -e key || openssl genpkey -algorithm EC -pkeyopt group:P-256 -out key; openssl pkey -in key -pubout -out public")
     policy = server.sh("test ! -e policy || cat policy")
     for machine in machines:
         policy = machine.sh(f"cat >policy; test -s policy || rm policy; stead trust learn policy --role server --release {release} >&2; cat policy",
                             stdin=policy)
-    server.sh("cat >policy; stead trust sign policy --key key; stead trust apply policy --key public", stdin=policy)
+    server.sh("cat >policy; stead trust sign policy --key key", stdin=policy)
+
+
+def admit(server, release, *machines):
+    signed_policy(server, release, *machines)
+    server.sh("stead trust apply policy --key public")
 
 
 def wait_ready(*machines):

@@ -204,6 +204,9 @@ static int join(struct fleet *f, const struct request *rq, struct json **ret, st
 
     r = r ?: check_proof(f, rq, &m, e) ?: worker_rights_check_join(f, &m, rq->body, e);
     r = r ?: challenger_check_join(f, rq->body, e);
+    if (r == 0 && f->roster.settings.trusted && !json_get_bool(rq->body, TAKES_CHALLENGES, false))
+        return err_say(e, ERR_CONFIG,
+                       "a trusted fleet needs a newer release of stead on this machine");
     if (r == 0 && f->roster.settings.kubernetes.addons &&
         !json_get_bool(rq->body, JOIN_KNOWS_ADDONS, false))
         return err_say(e, ERR_CONFIG,
@@ -271,6 +274,18 @@ static int transit(struct fleet *f, const struct request *rq, struct json **ret,
 static int program(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     return programs_serve(f, rq->body, ret, e);
+}
+
+static int policy(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    const char *text = "";
+    const int r =
+        f->roster.settings.trusted
+            ? trust_get_text(f, &text, e)
+            : err_say(e, ERR_PERMISSION_DENIED, "only the servers of this fleet have its policy");
+
+    *ret = text_object(rq->a, "policy", r < 0 ? "" : text, NULL);
+    return r;
 }
 
 static int seal_key(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
@@ -390,6 +405,7 @@ static const struct route routes[] = {
     {TRANSIT_ROUTE, transit, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},
     {PROGRAMS_ROUTE, program, CALLER_MACHINE, QUEUE_PROGRAMS, .servers_only = true},
+    {POLICY_ROUTE, policy, CALLER_MACHINE, QUEUE_PROGRAMS, .servers_only = true},
     {NODE_RUN_ROUTE, run_serve_node, CALLER_SERVER, QUEUE_OPERATOR},
     {NODE_OUTPUT_ROUTE, run_serve_output, CALLER_SERVER, QUEUE_LOGS},
     {"/v1/seal-key", seal_key, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,

@@ -123,7 +123,7 @@ static int choose_flannel(struct fleet *f, const struct options *o, struct firew
     if (r < 0 || o->backends)
         return r;
     if (f->stage != STAGE_MEMBER)
-        return add_backend(f, n, "vxlan", e);
+        return add_backend(f, n, pod_network_backend(n->settings), e);
     r = fleet_read_file(f, FLANNEL_STATE, &text, e)
             ?: json_parse_object(&f->a, slice_str(text), &state, e);
     r = r ?: json_parse_object(&f->a, json_get_str(state, "config"), &config, e);

@@ -7,21 +7,25 @@
 #include "fleet/core/address.h"
 #include "fleet/core/pod_network.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/core/verdict.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/kubernetes/programs.h"
 #include "fleet/machine/converge.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
+#include "fleet/trust/policy_file.h"
+#include "fleet/trust/trusted.h"
 #include "net/ip.h"
 
 #define DEFAULT_CERT_TTL_S (INT64_C(9) * 24 * 3600)
 #define DEFAULT_KEY_SHARES 5
 
 struct options {
-    char *name, *address, *pod_network, *storage, *kubernetes, *source;
+    char *name, *address, *pod_network, *storage, *kubernetes, *source, *policy, *policy_key;
     char **services, **disable;
     uint64_t cert_ttl_ns, shares, threshold;
-    bool manual_unseal, dry_run;
+    bool manual_unseal, trusted, allow_unencrypted, dry_run;
+    struct signed_policy first; /* It is read from policy, if trusted is set. */
 };
 
 /* clang-format off */
@@ -38,6 +42,10 @@ static const struct opt table[] = {
     OPT_U64("key-shares", struct options, shares, .min = 1, .max = 32, .help = "unseal keys to make (default 5)"),
     OPT_U64("key-threshold", struct options, threshold, .min = 1, .max = 32, .help = "how many of them unseal vault (default: more than half)"),
     OPT_BOOL("manual-unseal", struct options, manual_unseal, .help = "never let a server be unsealed by the others; 'stead unseal' is then needed after each start of vault"),
+    OPT_BOOL("trusted", struct options, trusted, .help = "require attestation, encrypted disks and allowed images, seal vault with the TPMs, and use WireGuard"),
+    OPT_STR("policy", struct options, policy, .arg = "FILE", .help = "the signed trust policy, for --trusted"),
+    OPT_STR("policy-key", struct options, policy_key, .arg = "FILE", .help = "the public key that verifies it"),
+    OPT_BOOL("allow-unencrypted", struct options, allow_unencrypted, .help = "let --trusted admit machines without an encrypted release"),
     OPT_DRY_RUN(struct options),
     OPT_END,
 };
@@ -66,6 +74,27 @@ static int choose_services(struct fleet *f, char *const *names, struct settings 
     return 0;
 }
 
+static int read_policy(struct fleet *f, struct options *o, struct err *e)
+{
+    cleanup_pkey EVP_PKEY *key = NULL;
+
+    if (!o->trusted && (o->policy || o->policy_key || o->allow_unencrypted))
+        return err_say(e, ERR_USAGE,
+                       "--policy, --policy-key and --allow-unencrypted need --trusted");
+    if (!o->trusted)
+        return 0;
+    if (f->stage != STAGE_NONE && !f->roster.settings.trusted)
+        return err_say(e, ERR_CONFIG,
+                       "this fleet was founded without --trusted, which cannot be added: found a "
+                       "new fleet, or require attestation with 'stead trust apply'");
+    if (!o->policy || !o->policy_key)
+        return err_say(e, ERR_USAGE,
+                       "--trusted needs --policy and --policy-key; 'stead trust learn' and 'stead "
+                       "trust sign' make a policy");
+    return policy_file_read_key(f, o->policy_key, &key, e)
+               ?: policy_file_read_signed(f, o->policy, key, &o->first, e);
+}
+
 /* Overrides the settings with the options that were given. */
 static int apply_options(struct fleet *f, const struct options *o, struct settings *s,
                          struct err *e)
@@ -76,6 +105,10 @@ static int apply_options(struct fleet *f, const struct options *o, struct settin
         s->storage = strcmp(o->storage, "raft") == 0 ? STORAGE_RAFT : STORAGE_ETCD;
     s->cert_ttl_s = (int64_t)(o->cert_ttl_ns / NS_PER_S) ?: s->cert_ttl_s;
     s->manual_unseal |= o->manual_unseal;
+    s->trusted |= o->trusted;
+    s->allow_unencrypted |= o->allow_unencrypted;
+    if (o->trusted)
+        s->trust = o->first.trust;
     int r = o->services || !s->services ? choose_services(f, o->services, s, e) : 0;
     if (r < 0 || (!o->kubernetes && !*s->kubernetes.dir))
         return r
@@ -169,9 +202,16 @@ static int prepare_new(struct fleet *f, const struct options *o, struct err *e)
                                            .cert_ttl_s = DEFAULT_CERT_TTL_S};
     int r = apply_options(f, o, &f->roster.settings, e);
 
+    if (o->trusted) {
+        struct json *stored = f->roster.settings.known = json_obj(&f->a);
+        json_set_cstr(roster_part(&f->a, stored, "config"), "all",
+                      text_object(&f->a, SUSPEND_KEY, TRUSTED_SUSPEND_AFTER, NULL));
+    }
+    r = r ?: trusted_check_policy(&f->roster.settings, &o->first.policy, e);
     r = r ?: host_describe(f, o->name, o->address, NULL, e);
     r = r ?: pod_network_choose(&f->a, o->pod_network, f->self.address, &f->roster.settings, e);
     r = r ?: kubernetes_choose(f, NULL, e) ?: host_check_pod_network(f, f->self.address, e);
+    r = r ?: trusted_check_founder(f, &o->first.policy, e);
     return r ?: service_check_all(f, e) ?: examine_etcd(f, o, e) ?: examine_vault(f, o, e);
 }
 
@@ -219,13 +259,15 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return err_say(e, ERR_USAGE, "expected no arguments; 'stead init --help' has more");
     given.kubernetes = args[0] ?: given.kubernetes;
     const unsigned shares = (unsigned)o->shares ?: DEFAULT_KEY_SHARES;
-    const struct founding founding = {shares, (unsigned)o->threshold ?: shares / 2 + 1};
+    struct founding founding = {shares, (unsigned)o->threshold ?: shares / 2 + 1};
     const struct goal goal = {{STAGE_FOUNDING}, o->dry_run, .founding = &founding};
     int r = converge_load(f, &goal, e);
 
     if (founding.threshold > founding.shares || (founding.threshold == 1 && founding.shares > 1))
         return err_say(e, ERR_USAGE, "--key-threshold is from 2 to --key-shares, or both are 1");
     take_etcd_user(f);
+    r = r ?: read_policy(f, &given, e);
+    founding.policy = o->first.text;
     r = r ?: f->stage == STAGE_NONE ? prepare_new(f, o, e) : prepare_again(f, o, e);
     if (r < 0)
         return r;

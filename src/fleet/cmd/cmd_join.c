@@ -7,6 +7,7 @@
 #include "fleet/machine/converge.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
+#include "fleet/trust/trusted.h"
 
 struct options {
     char *name, *address, *kubernetes;
@@ -105,7 +106,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                role_names[f->self.role], f->self.name);
         return 0;
     }
-    r = host_check_pod_network(f, f->self.address, e);
+    r = host_check_pod_network(f, f->self.address, e) ?: trusted_check_machine(f, e);
     r = r ?: kubernetes_choose(f, o->kubernetes, e) ?: service_check_all(f, e);
     r = r ?: converge(f, &goal, e);
     if (r == 0 && !o->dry_run)

@@ -160,7 +160,8 @@ static int tell_machines(struct fleet *f, const void *ctx, struct err *e)
 
 static bool stays_sealed(const struct fleet *f, const struct moving *m)
 {
-    return f->self.role == ROLE_SERVER && !m->alone && f->roster.settings.manual_unseal;
+    return f->self.role == ROLE_SERVER && !m->alone && f->roster.settings.manual_unseal &&
+           !f->roster.settings.trusted;
 }
 
 static void make_plan(struct plan *p, const struct moving *m)

@@ -13,6 +13,7 @@
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
 #include "fleet/pki/ca.h"
+#include "fleet/trust/trusted.h"
 
 #define PROBE_MS         1500 /* It allows for one lost packet. */
 #define HELLO_TIMEOUT_MS 5000
@@ -185,6 +186,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     f->etcd_limits = m->etcd_limits;
     r = f->stage == STAGE_NONE ? prepare_new(f, o, m, e) : prepare_again(f, o, m, e);
     r = r ?: kubernetes_choose(f, o->kubernetes, e) ?: host_check_pod_network(f, f->self.address, e);
+    r = r ?: trusted_check_machine(f, e);
     r = r ?: service_check_all(f, e) ?: check_old_servers(f, o, &m->roster, e);
     return r ?: converge(f, &goal, e) ?: o->dry_run ? 0 : print_result(f, m, e);
 }

@@ -6,7 +6,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
 
-#define SUBCOMMANDS "learn|admit|collect|sign|check|apply|machines"
+#define SUBCOMMANDS "learn|admit|allow|collect|sign|check|apply|machines"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -21,6 +21,7 @@ const struct command command_trust = {
     "subcommands:\n"
     "  learn     add this machine and what it has booted to a policy\n"
     "  admit     add a release that no machine has booted yet\n"
+    "  allow     add an image, or a key that signs images\n"
     "  collect   add what the fleet's machines will boot next\n"
     "  sign      sign a policy with the company's key\n"
     "  check     say whether this machine fits a policy, or why not\n"

@@ -7,6 +7,7 @@
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/trust/trust.h"
+#include "fleet/trust/trusted.h"
 
 #define WAIT_S 30 /* An election of etcd or vault passes within this time. */
 
@@ -27,9 +28,7 @@ static const struct opt table[] = {
 
 struct change {
     const struct options *options;
-    struct tpm_policy policy;
-    struct settings_trust trust;
-    const char *text;
+    struct signed_policy next;
 };
 
 static int read_change(struct fleet *f, const char *path, struct change *c, struct err *e)
@@ -37,21 +36,13 @@ static int read_change(struct fleet *f, const char *path, struct change *c, stru
     const struct settings_trust *old = &f->roster.settings.trust;
     const struct options *o = c->options;
     cleanup_pkey EVP_PKEY *key = NULL;
-    struct slice text = {0};
 
     if (!o->key && (!old->serial || o->replace_key))
         return err_say(e, ERR_USAGE, "expected --key with the company's public key");
     int r = o->key ? policy_file_read_key(f, o->key, &key, e)
                    : tpm_policy_read_key(slice_str(old->key), &key, e);
-    r = r ?: policy_file_read(f, path, key, &c->policy, e) ?: tpm_policy_write(&f->a, &c->policy, &text, e);
-    if (r < 0)
-        return r;
-    c->text = (const char *)text.p;
-    policy_file_review(f, &c->policy);
-    c->trust =
-        (struct settings_trust){c->policy.serial, c->policy.required, text_sha256(&f->a, c->text),
-                                text_copy(&f->a, pkey_pem(&f->a, key, PKEY_SPKI))};
-    return 0;
+    r = r ?: policy_file_read_signed(f, path, key, &c->next, e);
+    return r ?: trusted_check_policy(&f->roster.settings, &c->next.policy, e);
 }
 
 /* The present policy may be applied again, so that the command can be repeated. */
@@ -59,15 +50,16 @@ static int check_succession(const struct fleet *f, const struct change *c, struc
 {
     const struct settings_trust *old = &f->roster.settings.trust;
 
-    if (old->serial && strcmp(old->key, c->trust.key) != 0 && !c->options->replace_key)
+    if (old->serial && strcmp(old->key, c->next.trust.key) != 0 && !c->options->replace_key)
         return err_say(e, ERR_CONFIG,
                        "the fleet has another key: to change it, give --replace-key");
-    if (c->trust.serial > old->serial || (old->serial && strcmp(old->digest, c->trust.digest) == 0))
+    if (c->next.trust.serial > old->serial ||
+        (old->serial && strcmp(old->digest, c->next.trust.digest) == 0))
         return 0;
     return err_say(e, ERR_CONFIG,
                    "the serial %" PRId64 " is not above the fleet's, %" PRId64
                    ": make your changes in a copy of " TPM_POLICY_FILE ", and sign that",
-                   c->trust.serial, old->serial);
+                   c->next.trust.serial, old->serial);
 }
 
 /* A server that the old policy has refused for long can no longer reach etcd. The new policy then
@@ -79,7 +71,7 @@ static int regain_access(struct fleet *f, void *change, struct err *e)
     struct machine self = *(roster_find_key(&f->roster, f->self.key) ?: &f->self);
     const struct validity v = cert_client_validity(f);
     struct claim claim;
-    const struct applicant who = {c->policy.required ? &claim : NULL, true, fleet_now_s()};
+    const struct applicant who = {c->next.policy.required ? &claim : NULL, true, fleet_now_s()};
 
     if (v.not_after_s > who.now_s &&
         (v.not_before_s <= who.now_s || registry_refresh(f, NULL, e) == 0))
@@ -89,8 +81,8 @@ static int regain_access(struct fleet *f, void *change, struct err *e)
         return err_say(
             e, ERR_CONFIG,
             "this server has no current certificate for etcd, and gets one only without --dry-run");
-    int r = who.claim ? trust_verify_self(f, slice_str(c->text), &claim, e) : 0;
-    r = r ?: attestation_decide(&c->policy, &f->roster, &who, &self, e);
+    int r = who.claim ? trust_verify_self(f, slice_str(c->next.text), &claim, e) : 0;
+    r = r ?: attestation_decide(&c->next.policy, &f->roster, &who, &self, e);
     r = r ?: cert_renew(f, ca_sign_for_recovery, e);
     return r < 0 ? err_wrap(e, r, "this server has no current certificate for etcd") : 0;
 }
@@ -134,11 +126,11 @@ static int check_servers_can_read(struct fleet *f, const struct change *c, struc
     const char *unknown = NULL;
     size_t n = 0;
 
-    for (size_t i = 0; i < c->policy.n_releases; i++)
-        if (c->policy.releases[i].is_private)
+    for (size_t i = 0; i < c->next.policy.n_releases; i++)
+        if (c->next.policy.releases[i].is_private)
             unknown = "a release with \"machines\"";
-    for (size_t i = 0; i < c->policy.n_machines; i++)
-        if (c->policy.machines[i].has_volume)
+    for (size_t i = 0; i < c->next.policy.n_machines; i++)
+        if (c->next.policy.machines[i].has_volume)
             unknown = "a machine's \"volume\"";
     if (!unknown)
         return 0;
@@ -164,9 +156,9 @@ static int store(struct fleet *f, void *change, struct err *e)
     const int r = refresh(f, change, e);
     struct settings settings = f->roster.settings;
 
-    settings.trust = c->trust;
+    settings.trust = c->next.trust;
     settings.trust.machines = (int64_t)f->roster.n;
-    return r ?: registry_put_policy(f, &settings, c->text, e) ?: registry_refresh(f, NULL, e) ?: trust_mirror(f, e);
+    return r ?: registry_put_policy(f, &settings, c->next.text, e) ?: registry_refresh(f, NULL, e) ?: trust_mirror(f, e);
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
@@ -179,8 +171,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     r = r ?: fleet_retry(f, WAIT_S, refresh, &c, e) ?: check_servers_can_read(f, &c, e);
     if (r < 0)
         return r;
-    policy_file_summarize(&c.policy);
-    const size_t refused = c.policy.required ? foresee_refusals(f, &c.policy) : 0;
+    policy_file_summarize(&c.next.policy);
+    const size_t refused = c.next.policy.required ? foresee_refusals(f, &c.next.policy) : 0;
     if (refused && !o->force)
         return err_say(e, ERR_CONFIG,
                        "the policy was not applied, because %zu of %zu machines might get no more "

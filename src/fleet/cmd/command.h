@@ -73,6 +73,7 @@ extern const struct command command_restore;
 extern const struct command command_token;
 extern const struct command command_trust;
 extern const struct command command_trust_admit;
+extern const struct command command_trust_allow;
 extern const struct command command_trust_apply;
 extern const struct command command_trust_check;
 extern const struct command command_trust_collect;

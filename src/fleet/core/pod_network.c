@@ -73,7 +73,12 @@ int pod_network_choose(struct arena *a, const char *option, const char *address,
     return 0;
 }
 
-const char *pod_network_flannel_config(struct arena *a, const char *list)
+const char *pod_network_backend(const struct settings *s)
+{
+    return s->trusted ? "wireguard" : "vxlan";
+}
+
+const char *pod_network_flannel_config(struct arena *a, const char *list, const char *backend)
 {
     const struct cidr v4 = pod_network_of(list, AF_INET), v6 = pod_network_of(list, AF_INET6);
     struct json *config = json_obj(a);
@@ -87,6 +92,6 @@ const char *pod_network_flannel_config(struct arena *a, const char *list)
         json_set_cstr(config, "EnableIPv6", json_bool(a, true));
         json_set_cstr(config, "IPv6Network", json_fmt(a, "%s", cidr_text(&v6, text)));
     }
-    json_set_cstr(config, "Backend", text_object(a, "Type", "vxlan", NULL));
+    json_set_cstr(config, "Backend", text_object(a, "Type", backend, NULL));
     return text_copy(a, json_text(a, config));
 }

@@ -20,6 +20,8 @@ struct cidr pod_network_of(const char *list, int family);
 int pod_network_family(const char *list);
 bool pod_network_contains(const char *list, const char *address);
 /* Returns the value for flannel's key `config`. */
-const char *pod_network_flannel_config(struct arena *a, const char *list);
+const char *pod_network_flannel_config(struct arena *a, const char *list, const char *backend);
+/* Returns the type of the backend that such a fleet is founded with. */
+const char *pod_network_backend(const struct settings *s);
 
 #endif

@@ -280,6 +280,8 @@ struct slice settings_shared(const struct settings *s, const char *key)
 
 bool settings_have_service(const struct settings *s, const char *name)
 {
+    if (strcmp(name, "trusted") == 0)
+        return s->trusted;
     if (strcmp(name, KUBE_ADDONS) == 0)
         return s->kubernetes.addons;
     if (strcmp(name, ADDON_INGRESS) == 0)

@@ -10,7 +10,7 @@ const struct rule round_rules[] = {
     {STEP_READ_ROSTER},
     {STEP_CHECK_ETCD, IF_SERVER},
     {STEP_CHECK_VAULT, IF_SERVER | IF_MEMBER | IF_UNSEALED | IF_RAFT},
-    {STEP_MIRROR_POLICY, IF_SERVER},
+    {STEP_MIRROR_POLICY},
     /* With attestation, another task renews. */
     {STEP_RENEW, .unless = IF_ATTESTED},
     /* It needs the roster as it was read, so it precedes the steps that write records. */

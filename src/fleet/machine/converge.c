@@ -51,7 +51,8 @@ static int delete_old_nodes(struct fleet *f, const void *restoring, struct err *
 /* A member's files are the operator's to edit. If one cannot be read, its step says so. */
 static void add_service(struct plan *p, const struct service *s)
 {
-    if (p->fleet->stage != STAGE_MEMBER || service_lost_settings(p->fleet, s, &(struct err){0})) {
+    if (p->fleet->stage != STAGE_MEMBER || (!s->path && !s->unit) ||
+        service_lost_settings(p->fleet, s, &(struct err){0})) {
         service_plan(p, s);
         return;
     }

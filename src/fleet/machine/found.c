@@ -12,6 +12,7 @@
 #include "fleet/monitor/audit_log.h"
 #include "fleet/pki/ca.h"
 #include "fleet/rights/worker_rights.h"
+#include "fleet/trust/trust.h"
 
 /* It keeps vault's keys in memory until the founding is complete, for a command that is typed
  * again. */
@@ -32,7 +33,10 @@ int found_make_keys(struct fleet *f, enum stage stage, struct err *e)
 
 int found_begin(struct fleet *f, const void *ctx, struct err *e)
 {
-    return found_make_keys(f, STAGE_FOUNDING, e);
+    const struct founding *how = ctx;
+    const int r = how->policy ? trust_write_copy(f, how->policy, e) : 0;
+
+    return r ?: found_make_keys(f, STAGE_FOUNDING, e);
 }
 
 int found_certificates(struct fleet *f, const void *ctx, struct err *e)
@@ -160,6 +164,16 @@ int found_vault(struct fleet *f, const void *ctx, struct err *e)
     return r < 0 ? ERR_CONFIG : 0;
 }
 
+static int put_settings(struct fleet *f, struct err *e)
+{
+    struct settings *s = &f->roster.settings;
+    const char *policy = NULL;
+
+    if (!s->trusted)
+        return registry_put_settings(f, s, e);
+    return trust_get_text(f, &policy, e) ?: registry_put_policy(f, s, policy, e);
+}
+
 int found_registry(struct fleet *f, const void *ctx, struct err *e)
 {
     struct machine stored;
@@ -170,13 +184,14 @@ int found_registry(struct fleet *f, const void *ctx, struct err *e)
     r = r ?: registry_refresh(f, NULL, e);
     /* If another fleet's settings are there, this write fails. */
     if (r == ERR_CONFIG)
-        r = registry_put_settings(f, &f->roster.settings, e) ?: registry_refresh(f, NULL, e);
+        r = put_settings(f, e) ?: registry_refresh(f, NULL, e);
     return r;
 }
 
 int found_pod_network(struct fleet *f, const void *ctx, struct err *e)
 {
-    const char *config = pod_network_flannel_config(&f->a, f->roster.settings.pod_network);
+    const char *config = pod_network_flannel_config(&f->a, f->roster.settings.pod_network,
+                                                    pod_network_backend(&f->roster.settings));
     const struct kv_write w = {SLICE_LIT(NETWORK_KEY), slice_str(config), .when = KV_CREATE};
     struct kv *kv = NULL;
     const int r = etcd_connect(f, &kv, e) ?: kv_put(kv, &w, NULL, e);

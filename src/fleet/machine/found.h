@@ -8,11 +8,12 @@
 
 struct founding {
     unsigned shares, threshold; /* Of a vault that has no data yet. */
+    const char *policy;         /* The text of a new trusted fleet's policy, or NULL. */
 };
 
 /* Makes the keys of a CA and of this machine as the only server, and enters the stage. */
 int found_make_keys(struct fleet *f, enum stage stage, struct err *e);
-/* Does that with STAGE_FOUNDING. */
+/* Does that with STAGE_FOUNDING, after storing the policy. ctx is a struct founding. */
 plan_step found_begin;
 /* Issues this machine's first certificates with the key in CA_KEY_FILE. */
 plan_step found_certificates;

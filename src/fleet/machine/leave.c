@@ -73,6 +73,8 @@ void leave_plan_services(struct plan *p)
             continue;
         if (s->unit && s->path)
             plan_add(p, take_down, s, "disable %s, and undo the changes to %s", s->unit, s->path);
+        else if (!s->unit && !s->path)
+            plan_add(p, take_down, s, "remove %s", s->files);
         else
             plan_add(p, take_down, s, "%s %s", s->unit ? "disable" : "undo the changes to",
                      s->unit ?: s->path);

@@ -177,7 +177,8 @@ void service_plan(struct plan *p, const struct service *s)
         plan_add(p, set_up_step, s, "edit %s, and start %s%s", s->path, s->unit,
                  s->notice ? s->notice(p->fleet, v.original) : "");
     else if (s->files)
-        plan_add(p, set_up_step, s, "write %s, %s", s->path, s->files);
+        plan_add(p, set_up_step, s, "write %s",
+                 text_join(&p->fleet->a, s->path ?: "", ", ", s->files));
     else
         plan_add(p, set_up_step, s, "%s %s", s->unit ? "start" : "write", s->unit ?: s->path);
     if (readable)

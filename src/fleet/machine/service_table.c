@@ -12,6 +12,7 @@
 #include "fleet/machine/standalone.h"
 #include "fleet/machine/vulcand.h"
 #include "fleet/network/move_files.h"
+#include "fleet/trust/trusted.h"
 
 #define TEXT(x)     #x
 #define URL(port)   "https://" LOOPBACK ":" TEXT(port)
@@ -151,10 +152,10 @@ static const char *vault_listener(struct fleet *f, const char *address)
 static const char *vault_settings(struct fleet *f, const char *original)
 {
     return text_fmt(&f->a,
-        "%s%s%s"
+        "%s%s%s%s"
         "api_addr     = \"%s\"\n"
         "cluster_addr = \"%s\"\n",
-        vault_storage(f), vault_listener(f, f->self.address), vault_listener(f, LOOPBACK),
+        vault_storage(f), vault_listener(f, f->self.address), vault_listener(f, LOOPBACK), trusted_seal_settings(f),
         text_url(&f->a, f->self.address, PORT_VAULT), text_url(&f->a, f->self.address, PORT_VAULT_PEER));
 }
 
@@ -257,7 +258,10 @@ const struct service services[] = {
      {PORT_ETCD, PORT_ETCD_PEER}, .servers_only = true},
     {"vault", "stead-vault", "stead-vault", SETTINGS("vault.hcl"), MERGE_HCL, vault_settings,
      (const char *const[]){"backend", "ha_storage", NULL},
-     {PORT_VAULT, PORT_VAULT_PEER}, .servers_only = true},
+     {PORT_VAULT, PORT_VAULT_PEER}, .servers_only = true,
+     .write_files = trusted_write_seal_files, .remove_files = trusted_remove_seal_files},
+    {"trust policy", .optional = true, .part_of = "trusted", .files = "the link /etc/rkt/trust-policy, with which rkt runs only the policy's images",
+     .write_files = trusted_write_policy_files, .remove_files = trusted_remove_policy_files},
     /* The units of flannel and skydns read this file too. */
     {KUBE_SETTINGS, .path = KUBE_ENV_FILE, MERGE_ENV, kubernetes_settings, KUBERNETES,
      .write_files = kubernetes_write_files, .remove_files = kubernetes_remove_files,

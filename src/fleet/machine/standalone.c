@@ -112,6 +112,11 @@ int standalone_pod_network(struct fleet *f, const char **ret, struct err *e)
     if (!network || network->kind != JSON_STR || !cidr_valid(network->text))
         return err_say(e, ERR_CONFIG,
                        "flannel's key " NETWORK_KEY " in etcd names no Network: mend or delete it");
+    const struct json *type = go_member(go_member(config, "Backend"), "Type");
+    if (f->roster.settings.trusted && !(type && slice_eq_str(type->text, "wireguard")))
+        return err_say(e, ERR_CONFIG,
+                       "a trusted fleet needs the backend wireguard: change or delete flannel's "
+                       "key " NETWORK_KEY " in etcd");
     *ret = text_copy(&f->a, network->text);
     return 0;
 }
@@ -196,10 +201,11 @@ int standalone_vault_dir(struct fleet *f, const char **ret, struct err *e)
                        "storage into one",
                        path);
     if (json_get(conf, "seal"))
-        return err_say(e, ERR_CONFIG,
-                       "%s has a seal, and a fleet's vault is unsealed with shares; a seal \"tpm\" "
-                       "can be taken out now and put back afterwards",
-                       path);
+        return err_say(
+            e, ERR_CONFIG,
+            "%s has a seal, and a fleet's vault is unsealed with shares; a seal \"tpm\" "
+            "can be taken out now and put back afterwards, which a trusted fleet does itself",
+            path);
     return 0;
 }
 

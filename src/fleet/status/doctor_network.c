@@ -17,8 +17,6 @@
 
 #define CONNECT_NS (2500 * NS_PER_MS) /* It allows for one lost packet. */
 #define SMALL      68                 /* Every network passes a packet of this size (RFC 791). */
-#define VXLAN_LINK "flannel.1"
-#define VXLAN_COST 50 /* bytes of each packet */
 
 static const struct port {
     unsigned number;
@@ -139,20 +137,33 @@ bool doctor_ports(struct doctor *d)
     return d->n_servers || d->n_reports > 1;
 }
 
-/* Returns 0, or -ENODEV unless flanneld has set up its backend vxlan. */
-static int read_vxlan(struct doctor *d, struct subnet_env *ret)
+struct tunnel {
+    const char *link;
+    unsigned port, cost_bytes; /* Each packet grows by that much. */
+};
+
+/* Returns NULL unless flanneld has set up its backend wireguard or vxlan. */
+static const struct tunnel *read_tunnel(struct doctor *d, struct subnet_env *ret)
 {
+    static const struct tunnel tunnels[] = {{"flannel-wg", 51820, 80},
+                                            {"flannel-wg-v6", 51821, 80},
+                                            {"flannel.1", 8472, 50},
+                                            {"flannel-v6.1", 8472, 50}};
     const char *text;
 
-    if ((!if_nametoindex(VXLAN_LINK) && !if_nametoindex("flannel-v6.1")) ||
-        fleet_read_file(d->f, SUBNET_ENV_PATH, &text, NULL) < 0)
-        return -ENODEV;
-    return subnet_env_parse(slice_str(text), ret, &(struct err){0}) < 0 ? -ENODEV : 0;
+    if (fleet_read_file(d->f, SUBNET_ENV_PATH, &text, NULL) < 0 ||
+        subnet_env_parse(slice_str(text), ret, &(struct err){0}) < 0)
+        return NULL;
+    for (size_t i = 0; i < ARRAY_LEN(tunnels); i++)
+        if (if_nametoindex(tunnels[i].link))
+            return &tunnels[i];
+    return NULL;
 }
 
 bool doctor_mtu(struct doctor *d)
 {
     struct subnet_env env = {0};
+    const struct tunnel *tunnel = read_tunnel(d, &env);
     bool too_large = false;
 
     for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
@@ -169,7 +180,7 @@ bool doctor_mtu(struct doctor *d)
                                     "-s SIZE %s' passes up to that MTU less 28.",
                                     address),
                            "small packets reach %s, but those of %zu bytes are lost", name, mtu);
-        if (mtu && !too_large && read_vxlan(d, &env) == 0 && env.mtu + VXLAN_COST > mtu) {
+        if (mtu && !too_large && tunnel && env.mtu + tunnel->cost_bytes > mtu) {
             too_large = true;
             doctor_problem(d,
                            "Give all machines the MTU of the narrowest link, which flanneld "
@@ -239,9 +250,15 @@ static void check_forwarding(struct doctor *d)
 bool doctor_pod_network(struct doctor *d)
 {
     struct subnet_env env = {0};
+    const struct tunnel *tunnel = read_tunnel(d, &env);
     bool checked = false;
 
-    if (read_vxlan(d, &env) < 0)
+    if (d->f->roster.settings.trusted && env.mtu && !(tunnel && strstr(tunnel->link, "-wg"))) {
+        doctor_problem(d, "Give flannel the backend wireguard again.",
+                       "the pods' traffic is not encrypted");
+        return true;
+    }
+    if (!tunnel)
         return false;
     check_forwarding(d);
     for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
@@ -252,8 +269,10 @@ bool doctor_pod_network(struct doctor *d)
         checked = true;
         if (ping(first, SMALL) <= 0)
             doctor_problem(d,
-                           "Allow UDP port 8472 between all machines. If it is open, read "
-                           "'journalctl -e -u stead-flanneld' on both.",
+                           text_fmt(&d->f->a,
+                                    "Allow UDP port %u between all machines. If it is open, read "
+                                    "'journalctl -e -u stead-flanneld' on both.",
+                                    tunnel->port),
                            "%s responds, but not over the pods' network at %s", s->machine->name,
                            first);
     }

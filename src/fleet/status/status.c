@@ -350,6 +350,9 @@ enum health status_judge(struct arena *a, const struct status_input *in, struct 
     judge_etcd(&j);
     judge_vault(&j);
     judge_outage(&j);
+    if (in->settings->allow_unencrypted)
+        judge_add(&j, j.notes, NULL, "the fleet was founded with --allow-unencrypted",
+                  "Whoever can write an unencrypted server's disk can unseal vault.");
     judge_locks(&j);
     judge_backups(&j);
     judge_rotation(&j);

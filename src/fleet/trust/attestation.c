@@ -189,6 +189,15 @@ static int check_volume(const struct tpm_policy *p, const struct claim *c, const
     return 0;
 }
 
+int attestation_check_disk(const struct settings *s, const struct claim *c, struct err *e)
+{
+    if (!s->trusted || s->allow_unencrypted || c->encrypted)
+        return 0;
+    return err_say(e, ERR_PERMISSION_DENIED,
+                   "the machine has no verified, encrypted disk: install a release built with "
+                   "--encrypt, or found the fleet with --allow-unencrypted");
+}
+
 int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
                        const struct applicant *who, struct machine *m, struct err *e)
 {
@@ -202,10 +211,16 @@ int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
                    : err_say(e, ERR_PERMISSION_DENIED, "the fleet requires the quote of a TPM");
     int r = check_ek(p, who, m->role, e) ?: check_same_tpm(p, c, m, e);
     r = r ?: roster_check_tpm(roster, m, c->ek_text, e) ?: check_volume(p, c, m, &volume, e);
+    r = r ?: attestation_check_disk(&roster->settings, c, e);
     if (r < 0)
         return r;
     if (tpm_policy_match(p, c->ek_hash, &c->pcrs, who->now_s, &release, e) < 0)
         return ERR_PERMISSION_DENIED;
+    if (roster->settings.trusted && m->role == ROLE_SERVER &&
+        tpm_policy_match(p, NULL, &c->pcrs, who->now_s, &release, e) < 0)
+        return err_say(e, ERR_PERMISSION_DENIED,
+                       "a private entry cannot unseal vault: type 'stead trust learn --role "
+                       "server' on the machine");
     m->tpm = (struct machine_tpm){c->ek_text, release->name, m->tpm.since_s ?: who->now_s,
                                   who->now_s, volume};
     return 0;

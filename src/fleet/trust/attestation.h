@@ -77,5 +77,8 @@ struct applicant {
  * m->tpm is updated. Returns 0, ERR_PERMISSION_DENIED, or ERR_IN_USE if the TPM is another's. */
 int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
                        const struct applicant *who, struct machine *m, struct err *e);
+/* The part of that which needs no policy: whether a fleet with these settings takes the disk.
+ * Returns 0 or ERR_PERMISSION_DENIED. */
+int attestation_check_disk(const struct settings *s, const struct claim *c, struct err *e);
 
 #endif

@@ -17,6 +17,22 @@ int policy_file_read(struct fleet *f, const char *path, EVP_PKEY *key, struct tp
     return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 
+int policy_file_read_signed(struct fleet *f, const char *path, EVP_PKEY *key,
+                            struct signed_policy *ret, struct err *e)
+{
+    struct tpm_policy *p = &ret->policy;
+    struct slice text = {0};
+    const int r = policy_file_read(f, path, key, p, e) ?: tpm_policy_write(&f->a, p, &text, e);
+
+    if (r < 0)
+        return r;
+    ret->text = (const char *)text.p;
+    policy_file_review(f, p);
+    ret->trust = (struct settings_trust){p->serial, p->required, text_sha256(&f->a, ret->text),
+                                         text_copy(&f->a, pkey_pem(&f->a, key, PKEY_SPKI))};
+    return 0;
+}
+
 void policy_file_review(struct fleet *f, struct tpm_policy *p)
 {
     char text[TPM_EVENT_DESCRIPTION_CHARS];
@@ -121,4 +137,7 @@ void policy_file_summarize(const struct tpm_policy *p)
             printf("; private entries: %zu", n);
         puts("");
     }
+    for (size_t i = 0; i < p->n_images; i++)
+        printf("  images '%s': %s\n", p->images[i].name,
+               p->images[i].key.n ? "signed by a key" : p->images[i].digest);
 }

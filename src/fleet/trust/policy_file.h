@@ -20,6 +20,16 @@
  * tpm_policy_read does. */
 int policy_file_read(struct fleet *f, const char *path, EVP_PKEY *key, struct tpm_policy *ret,
                      struct err *e);
+
+/* A verified policy, with the text and the settings that a fleet stores for it. */
+struct signed_policy {
+    struct tpm_policy policy;
+    struct settings_trust trust;
+    const char *text;
+};
+/* Reads, verifies and reviews a policy. Returns what policy_file_read does. */
+int policy_file_read_signed(struct fleet *f, const char *path, EVP_PKEY *key,
+                            struct signed_policy *ret, struct err *e);
 /* Warns on stderr of entries that admit too much, and removes free text from the descriptions of
  * events. The policy's signature does not cover the result. */
 void policy_file_review(struct fleet *f, struct tpm_policy *p);

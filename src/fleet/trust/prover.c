@@ -9,13 +9,16 @@
 /* A chip that has not stored its endorsement key has to find the primes again. */
 #define EK_TIMEOUT_MS (CHALLENGE_TTL_S * 1000 / 2)
 
-static int open_tpm(const char *path, unsigned timeout_ms, struct tpm **ret, struct err *e)
+const char *prover_device(void)
 {
     struct stat st;
 
-    if (!path)
-        path = lstat(TPM_LINK, &st) < 0 && errno == ENOENT ? TPM_DEVICE_DEFAULT : TPM_LINK;
-    return tpm_open(path, timeout_ms, ret, e);
+    return lstat(TPM_LINK, &st) < 0 && errno == ENOENT ? TPM_DEVICE_DEFAULT : TPM_LINK;
+}
+
+static int open_tpm(const char *path, unsigned timeout_ms, struct tpm **ret, struct err *e)
+{
+    return tpm_open(path ?: prover_device(), timeout_ms, ret, e);
 }
 
 /* It comes first, so that a silent TPM costs only the short timeout. */

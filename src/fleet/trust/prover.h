@@ -13,6 +13,8 @@
 /* If this symbolic link exists, it names the machine's TPM in place of TPM_DEVICE_DEFAULT. */
 #define TPM_LINK "/etc/stead/tpm"
 
+/* Returns the path of the machine's TPM. */
+const char *prover_device(void);
 /* Reads the TPM at path, or the machine's if that is NULL. */
 int prover_claim(struct fleet *f, const char *path, struct claim *ret, struct err *e);
 /* Has the machine's TPM respond to the challenge for its claim, and gives the proof. */

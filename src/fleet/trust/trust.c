@@ -3,7 +3,6 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "fleet/client/api.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/trust/prover.h"
@@ -13,11 +12,23 @@ static bool is_current(struct fleet *f, const char *text)
     return strcmp(text_sha256(&f->a, text), f->roster.settings.trust.digest) == 0;
 }
 
-static int get_text(struct fleet *f, const char **ret, struct err *e)
+/* A worker may not read the policy in etcd. */
+static int fetch_text(struct fleet *f, const char **ret, struct err *e)
+{
+    struct json *response = NULL;
+    const int r = api_call_servers(f, POLICY_ROUTE, NULL, &response, e);
+
+    *ret = text_member(&f->a, response, "policy");
+    /* The other servers learn of a new machine within a round. */
+    return r == ERR_USER_NOT_FOUND && f->stage == STAGE_JOINING ? ERR_UNAVAILABLE : r;
+}
+
+int trust_get_text(struct fleet *f, const char **ret, struct err *e)
 {
     if (fleet_read_file(f, TPM_POLICY_FILE, ret, NULL) == 0 && is_current(f, *ret))
         return 0;
-    const int r = registry_get_policy(f, ret, e);
+    const int r =
+        f->self.role == ROLE_SERVER ? registry_get_policy(f, ret, e) : fetch_text(f, ret, e);
     if (r == 0 && !is_current(f, *ret))
         return err_say(e, ERR_UNAVAILABLE,
                        "the policy in etcd is not the one that the settings name");
@@ -32,21 +43,31 @@ int trust_read_policy(struct fleet *f, struct tpm_policy *ret, struct err *e)
     *ret = (struct tpm_policy){0};
     if (!f->roster.settings.trust.serial)
         return 0;
-    int r = get_text(f, &text, e);
+    int r = trust_get_text(f, &text, e);
     r = r ?: tpm_policy_read_key(slice_str(f->roster.settings.trust.key), &key, e);
     return r ?: tpm_policy_read(&f->a, slice_str(text), key, ret, e);
 }
 
+int trust_write_key(struct fleet *f, struct err *e)
+{
+    return fleet_make_dir(TPM_POLICY_DIR, 0755, e)
+               ?: fleet_write_file(f, TPM_POLICY_KEY_FILE, f->roster.settings.trust.key, 0644, NULL,
+                                   e);
+}
+
+int trust_write_copy(struct fleet *f, const char *text, struct err *e)
+{
+    return trust_write_key(f, e) ?: fleet_write_file(f, TPM_POLICY_FILE, text, 0644, NULL, e);
+}
+
 int trust_mirror(struct fleet *f, struct err *e)
 {
+    const struct settings *s = &f->roster.settings;
     const char *text = NULL;
 
-    if (!f->roster.settings.trust.serial)
+    if (!s->trust.serial || (f->self.role == ROLE_WORKER && !s->trusted))
         return 0;
-    int r = file_make_dirs(AT_FDCWD, TPM_POLICY_DIR, 0755);
-    r = r < 0 ? err_set(e, r, "make " TPM_POLICY_DIR) : get_text(f, &text, e);
-    r = r ?: fleet_write_file(f, TPM_POLICY_KEY_FILE, f->roster.settings.trust.key, 0644, NULL, e);
-    return r ?: fleet_write_file(f, TPM_POLICY_FILE, text, 0644, NULL, e);
+    return trust_get_text(f, &text, e) ?: trust_write_copy(f, text, e);
 }
 
 static _Atomic uint64_t n_passed, n_refused;

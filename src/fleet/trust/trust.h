@@ -11,12 +11,19 @@
 #include "fleet/fleet.h"
 #include "fleet/trust/attestation.h"
 
-#define QUOTE_ROUTE "/v1/quote"
+#define QUOTE_ROUTE  "/v1/quote"
+#define POLICY_ROUTE "/v1/policy"
 
 /* Reads and verifies the policy that f's settings name. A fleet without one has an empty policy,
  * which requires nothing and lists no TPM. Returns what tpm_policy_read does, or etcd's failure. */
 int trust_read_policy(struct fleet *f, struct tpm_policy *ret, struct err *e);
-/* Brings TPM_POLICY_FILE and TPM_POLICY_KEY_FILE up to date, if the fleet has a policy. */
+/* Gives the text of that policy, which the fleet must have. Returns 0, or why it cannot be fetched.
+ */
+int trust_get_text(struct fleet *f, const char **ret, struct err *e);
+/* The first writes TPM_POLICY_KEY_FILE from f's settings, and the second also TPM_POLICY_FILE. */
+int trust_write_key(struct fleet *f, struct err *e);
+int trust_write_copy(struct fleet *f, const char *text, struct err *e);
+/* Brings both up to date, if the fleet has a policy. Workers have them only in a trusted fleet. */
 int trust_mirror(struct fleet *f, struct err *e);
 
 /* attestation_challenge and attestation_verify with a key that lasts as long as this process. */

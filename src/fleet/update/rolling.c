@@ -8,6 +8,7 @@
 #include "fleet/core/window.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
+#include "fleet/trust/trusted.h"
 #include "fleet/update/locks.h"
 
 /* An election of etcd or vault, which the last restart may have caused, ends within this time. */
@@ -59,7 +60,7 @@ int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
     struct json *shares = NULL;
     unsigned threshold = 0;
 
-    if (ro->dry_run || by_peers || !rolling_has_server(ro))
+    if (ro->dry_run || by_peers || !rolling_has_server(ro) || trusted_servers_unseal(f))
         return 0;
     /* stead-remote@.service sets this variable. Nobody can answer a prompt there. */
     if (getenv("STEAD_REMOTE_COMMAND"))

@@ -48,6 +48,7 @@ spec:
       volumes: [{name: certificate, emptyDir: {}}]
       containers:
       - name: metrics-server
+        # rkt's image_policy.c has the digest of this version, for trusted fleets.
         image: registry.k8s.io/metrics-server/metrics-server:v0.8.1
         args: [--secure-port=8443, --cert-dir=/certificate, --kubelet-preferred-address-types=InternalIP, --metric-resolution=15s]
         volumeMounts: [{name: certificate, mountPath: /certificate}]
