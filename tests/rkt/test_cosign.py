@@ -9,9 +9,10 @@ import grpc
 import pytest
 
 from harness.cri import FILES, Cri
-from harness.images import Layered, digest, index, write_layout
+from harness.images import Layered, aci, digest, index, write_layout
 from harness.pods import busybox
 from harness.registry import real_registry
+from harness.ring import program
 from harness.web import Answer, Registry
 
 IMAGE, OTHER = Layered({"a": b"signed"}), Layered({"a": b"not signed"})
@@ -286,3 +287,101 @@ def test_what_the_real_cosign_has_signed(rkt, bundle):
         assert "has no signature" in fetch(rkt, f"docker://{host}/app:1", 254).err
         cosign("sign", "-y", "--key=cosign.key", "--use-signing-config=false", "--tlog-upload=false", f"--new-bundle-format={bundle}", f"{host}/app:1")
         fetch(rkt, f"docker://{host}/app:1")
+
+
+class Policy:
+    """A signed trust policy that rkt enforces."""
+
+    def __init__(self, rkt):
+        self.key, self.path = Key(rkt.dir / "company"), rkt.config / "trust-policy/policy.json"
+        self.path.parent.mkdir()
+        shutil.copy(self.key.public, self.path.with_name("policy-key.pem"))
+        self.allow_only()
+
+    def command(self, verb, *words):
+        return subprocess.run([program("stead-fleet"), "trust", verb, self.path, *words], capture_output=True, text=True)
+
+    def allow_only(self, *entries):
+        release = dict(name="one", pcrs={pcr: "1" * 64 for pcr in ("0", "2", "4", "7")})
+        self.path.write_text(json.dumps(dict(format="stead-trust-policy-1", serial=1, required=True, releases=[release])))
+        for words in *(["allow", *entry.split()] for entry in entries), ["sign", "--key", self.key.private]:
+            done = self.command(*words)
+            assert done.returncode == 0, done.stderr
+
+
+def run(rkt, image, status=0):
+    return rkt("run", "--net=none", "--insecure-options=http,image", image, "--exec=/bin/sh", "--", "-c", "true", status=status)
+
+
+def test_a_policy_replaces_the_keystore_and_judges_stored_images(rkt, registry, key):
+    image, company = runnable(b"signed"), Key(rkt.dir / "builder")
+    name = registry.put("team/app", "v1", image)
+    attach(registry, image.digest, "sig", key.payload(image.digest), company.payload(image.digest))
+    stored = fetch(rkt, name).out.strip()
+    policy = Policy(rkt)
+    policy.allow_only(f"{registry.host}/tea --key {company.public}", f"other.test/team --key {key.public}")
+    for words in name, stored, f"docker://{registry.host}/team/app@{image.digest}":
+        assert "the trust policy lists neither" in run(rkt, words, 254).err
+    policy.allow_only(f"{registry.host}/team/ --key {company.public}")
+    run(rkt, name)
+    assert "has no signature" in run(rkt, registry.put("team/app", "v2", OTHER), 254).err
+    prepared = rkt("prepare", "--quiet", stored, "--exec=/bin/sh").out.strip()
+    policy.allow_only()
+    assert "lists neither" in rkt("run-prepared", "--net=none", prepared, status=254).err
+
+
+def test_a_policy_lists_an_index_and_counts_only_while_it_is_signed(rkt, registry):
+    image, policy = runnable(b"listed"), Policy(rkt)
+    registry.put("team/app", "one", image)
+    listed = index(image.entry())
+    policy.allow_only(f"team/app@{digest(listed)}")
+    stored = fetch(rkt, registry.put("team/app", "all", listed)).out.strip()
+    run(rkt, stored)
+    policy.command("allow", OTHER.digest)
+    assert "has been changed" in run(rkt, stored, 254).err
+    policy.path.unlink()
+    assert "no image is allowed" in run(rkt, stored, 254).err
+
+
+def test_a_policy_needs_the_ids_of_an_aci_and_of_its_dependencies(rkt):
+    policy, ids = Policy(rkt), []
+    claim = [dict(name="appc.io/docker/manifesthash", value=IMAGE.digest)]
+    for data in aci("example.com/base", busybox(), annotations=claim), aci("example.com/top", dependencies=["example.com/base"]):
+        (rkt.dir / "one.aci").write_bytes(data)
+        ids.append(rkt("fetch", "--insecure-options=image", "--pull-policy=never", "--full", rkt.dir / "one.aci").out.strip())
+    policy.allow_only(ids[1], IMAGE.digest)
+    assert f"example.com/base@{ids[0]}" in run(rkt, ids[1], 254).err
+    policy.allow_only(*ids)
+    run(rkt, ids[1])
+
+
+def test_a_policy_holds_for_a_kubelet_without_any_flag(rkt, registry):
+    image, key = runnable(b"pinned"), Key(rkt.dir / "builder")
+    registry.put("team/app", "v1", image)
+    spec = dict(image=f"{registry.host}/team/app@{image.digest}")
+    with Cri(rkt) as cri:
+        def present_and_runs():
+            return cri.ImageStatus(image=spec).HasField("image"), may_run(cri, sandbox, image.config, spec["image"])
+        cri.PullImage(image=spec)
+        policy, sandbox = Policy(rkt), cri.sandbox()
+        assert present_and_runs() == (False, False)
+        with pytest.raises(grpc.RpcError, match="SignatureValidationFailed: .*lists neither"):
+            cri.PullImage(image=spec)
+        policy.allow_only(image.digest)
+        assert present_and_runs() == (True, True)
+        created = cri.create(sandbox, "true", image=image.config)
+        policy.allow_only(f"{registry.host} --key {key.public}")
+        with pytest.raises(grpc.RpcError, match="lists neither"):
+            cri.StartContainer(id=created)
+        attach(registry, image.digest, "sig", key.payload(image.digest))
+        cri.PullImage(image=spec)
+        assert cri.exited(cri.start(sandbox, "exit 7", image=image.config)).exit_code == 7
+
+
+def test_allow_refuses_what_could_never_match(rkt):
+    policy = Policy(rkt)
+    before, key = policy.path.read_text(), f"--key={policy.key.public}"
+    for words in (["nginx:1"], ["sha512-3a65"], ["team/app", key], ["r.test/app:v1", key], ["r.test/*", key], ["https://r.test", key],
+                  ["r.test", f"--key={policy.key.private}"]):
+        assert "expected" in policy.command("allow", *words).stderr, words
+    assert policy.path.read_text() == before

@@ -3,7 +3,7 @@
  */
 #include "rkt/cli/builtin.h"
 #include "rkt/cli/run_prepared.h"
-#include "rkt/runlog/start.h"
+#include "rkt/engine/admit.h"
 
 int main(int argc, char **argv)
 {
@@ -13,6 +13,6 @@ int main(int argc, char **argv)
     };
 
     builtin_groups = groups;
-    run_prepared_log = runlog_start;
+    run_prepared_admit = admit_start;
     return cli_main(argc, argv, groups, NULL);
 }

@@ -11,6 +11,7 @@
 #include "rkt/cli/names.h"
 #include "rkt/cli/view.h"
 #include "rkt/fetch/config.h"
+#include "rkt/fetch/image_policy.h"
 #include "rkt/net/net.h"
 #include "rkt/pod/elsewhere.h"
 #include "rkt/pod/name.h"
@@ -18,7 +19,7 @@
 
 #define DNS_MEMORY_MAX (1 << 20) /* of what --hosts-entry is parsed to */
 
-int (*run_prepared_log)(const struct rkt *r, const struct pod *p, const char *app, struct err *e);
+int (*run_prepared_admit)(const struct rkt *r, const struct pod *p, const char *app, struct err *e);
 const char *const ipc_choices[] = {"auto", "private", "parent", NULL};
 const struct opt run_prepared_opts[] = {RUN_PREPARED_ROWS, OPT_END};
 
@@ -159,7 +160,7 @@ static int take_pod(const struct rkt *r, struct pod *p, struct err *e)
 
     if (rc < 0)
         return err_set(e, rc, "cannot transition to run: lock pod \"%s\"", p->uuid);
-    rc = run_prepared_log ? run_prepared_log(r, p, NULL, e) : 0;
+    rc = run_prepared_admit ? run_prepared_admit(r, p, NULL, e) : 0;
     if (rc < 0)
         return rc;
     rc = pod_name_move_to_run(r, p, e);
@@ -234,8 +235,10 @@ int run_prepared_check(const struct run_prepared_flags *f, struct err *e)
 /* Returns 0, CLI_HAND_OVER or a negative code. */
 static int choose_program(const struct rkt *r, struct err *e)
 {
-    if (run_prepared_log)
+    if (run_prepared_admit)
         return 0;
+    if (image_policy_is_enforced(r))
+        return CLI_HAND_OVER;
     cleanup_config struct config c = {0};
     return config_load(r, CONFIG_LOG, &c, e) ?: c.log_mode == RUNLOG_OFF ? 0 : CLI_HAND_OVER;
 }

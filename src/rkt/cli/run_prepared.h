@@ -49,10 +49,10 @@ struct run_prepared_flags {
         OPT_BOOL("interactive", struct run_prepared_flags, interactive,                            \
                  .help = "run pod interactively. If true, only one image may be supplied.")
 
-/* runlog_start in `rkt-full`. It is NULL in the static `rkt`, which cannot load the TPM's library,
- * and hands the command over if the log is on. */
-extern int (*run_prepared_log)(const struct rkt *r, const struct pod *p, const char *app,
-                               struct err *e);
+/* admit_start in `rkt-full`. It is NULL in the static `rkt`, which cannot load the TPM's library,
+ * and hands the command over if the log or a trust policy is on. */
+extern int (*run_prepared_admit)(const struct rkt *r, const struct pod *p, const char *app,
+                                 struct err *e);
 
 extern const char *const ipc_choices[];
 extern const struct opt run_prepared_opts[];

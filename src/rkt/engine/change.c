@@ -1,11 +1,11 @@
 #include "rkt/engine/change.h"
 
+#include "rkt/engine/admit.h"
 #include "rkt/engine/control.h"
 #include "rkt/engine/load.h"
 #include "rkt/pod/mutable.h"
 #include "rkt/pod/seen.h"
 #include "rkt/prepare/apps.h"
-#include "rkt/runlog/start.h"
 
 static int read_app(const struct pod *p, struct arena *a, const char *name,
                     struct pod_manifest *ret, struct err *e)
@@ -36,7 +36,7 @@ static int log_start(const struct rkt *rkt, const struct pod *p, const char *app
 
     if (r == 0 && seen.started_ns && !seen.exited)
         return err_say(e, -EALREADY, "app \"%s\" is already running", app);
-    return r ?: runlog_start(rkt, p, app, e);
+    return r ?: admit_start(rkt, p, app, e);
 }
 
 /* The pod takes requests in order, so the lock need not be held while the app starts. */

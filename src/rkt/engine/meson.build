@@ -11,8 +11,8 @@ rkt_engine_sources = files(
 lib_rkt_guard = static_library('rkt_guard', 'control.c', 'event.c', 'guard.c', 'mnt.c', include_directories: inc, dependencies: dep_base)
 dep_rkt_guard = declare_dependency(link_with: lib_rkt_guard, dependencies: dep_base)
 
-lib_rkt_change = static_library('rkt_change', 'change.c', include_directories: inc, dependencies: [dep_rkt_guard, dep_rkt_prepare, dep_rkt_runlog])
-dep_rkt_change = declare_dependency(link_with: lib_rkt_change, dependencies: [dep_rkt_guard, dep_rkt_prepare, dep_rkt_runlog])
+lib_rkt_change = static_library('rkt_change', 'admit.c', 'change.c', include_directories: inc, dependencies: [dep_rkt_fetch, dep_rkt_guard, dep_rkt_prepare, dep_rkt_runlog])
+dep_rkt_change = declare_dependency(link_with: lib_rkt_change, dependencies: [dep_rkt_fetch, dep_rkt_guard, dep_rkt_prepare, dep_rkt_runlog])
 
 lib_rkt_engine = static_library('rkt_engine', rkt_engine_sources,
   include_directories: inc, dependencies: [dep_rkt_net, cc.find_library('m')])

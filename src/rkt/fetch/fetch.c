@@ -4,6 +4,7 @@
 
 #include "rkt/appc/types.h"
 #include "rkt/fetch/fetcher.h"
+#include "rkt/fetch/image_policy.h"
 #include "rkt/fetch/keystore.h"
 #include "rkt/fetch/registry.h"
 
@@ -23,6 +24,11 @@ static int fetch_key(struct fetcher *f, const struct ref *ref, char *ret_key, st
 static int need_trust(struct fetcher *f, const struct ref *ref, struct cosign_keys *keys,
                       struct err *e)
 {
+    if (f->policy)
+        return image_policy_keys(f->policy,
+                                 (struct origin){.registry = slice_str(ref->registry),
+                                                 .repository = slice_str(ref->repository)},
+                                 keys, e);
     if (!wants_signature(f) || ref->digest)
         return 0;
     if (ref->kind == REF_OCI)
@@ -105,18 +111,33 @@ static int ask_registry(struct fetcher *f, const struct ref *ref,
     return fetcher_remember(f, ref->text, known, e);
 }
 
+/* The registry may have a signature that the stored image was fetched without. */
+static void forget_if_refused(struct fetcher *f, struct memory *known)
+{
+    struct image image;
+
+    if (f->policy && *known->key && f->want->policy != PULL_NEVER &&
+        store_find_key(f->store, &f->arena, known->key, &image, NULL) == 0 &&
+        image_policy_check(f->policy, origin_of(&image), NULL) < 0)
+        *known->key = 0;
+}
+
 static int fetch_docker(struct fetcher *f, const struct ref *ref, char *ret_key, struct err *e)
 {
     __attribute__((cleanup(cosign_keys_free))) struct cosign_keys keys = {0};
     struct memory known;
     bool enough;
+    int r = image_policy_load(f->rkt, &f->arena, &f->policy, e);
 
+    if (r < 0)
+        return r;
     fetcher_recall(f, ref->text, &known);
     if (ref->digest)
         check_digest(f, ref, &known);
     else if (!*known.key)
         recall_roots(f, ref, &known);
-    int r = fetcher_may_use(f, ref->text, &known, &enough, e);
+    forget_if_refused(f, &known);
+    r = fetcher_may_use(f, ref->text, &known, &enough, e);
     memcpy(ret_key, known.key, IMAGE_KEY_MAX);
     if (r < 0 || enough)
         return r;
@@ -127,7 +148,8 @@ static int fetch_docker(struct fetcher *f, const struct ref *ref, char *ret_key,
         return r;
     fetcher_note(f, false, "remote fetching from URL \"%s\"", ref->text);
     const struct registry_endpoint at = {.auth = registry_find_auth(&f->config, ref->registry),
-                                         .keys = keys.n ? &keys : NULL};
+                                         .keys = keys.n ? &keys : NULL,
+                                         .policy = f->policy};
     char digest[DIGEST_TEXT_MAX];
     return ask_registry(f, ref, &at, &known, ret_key, digest, e);
 }
@@ -221,8 +243,10 @@ int fetch_from(const struct rkt *r, struct store *s, const struct ref *ref,
 
     arena_init(&f.arena, FETCH_MEMORY_MAX);
     fetcher_recall(&f, ref->text, &known);
-    int result = need_trust(&f, ref, &keys, e)
+    int result = image_policy_load(r, &f.arena, &f.policy, e);
+    result = result ?: need_trust(&f, ref, &keys, e)
                      ?: download_open_with(r, &at->connection, &f.arena, &f.http, e);
+    checked.policy = f.policy;
     checked.keys = keys.n ? &keys : NULL;
     if (result == 0)
         result = ask_registry(&f, ref, &checked, &known, ret_key, ret_digest, e);

@@ -18,6 +18,7 @@ struct fetcher {
     struct http_session *http; /* opened when something is asked for */
     struct config config;      /* credentials, read then too */
     struct arena arena;
+    const struct tpm_policy *policy; /* It is loaded for an image in a registry, and may be NULL. */
     struct { /* passed over, since only a member of the group has fetched it */
         const char *name;
         char key[IMAGE_KEY_MAX];

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/map.h"
+#include "rkt/fetch/image_policy.h"
 #include "rkt/fetch/reference.h"
 
 #define DEPTH_MAX        64          /* parts of a prefix */
@@ -277,7 +278,8 @@ uint64_t keystore_stamp(const struct rkt *r)
         if (!stamp_tree(path, 0, &count, &stamp))
             return 0;
     }
-    return stamp;
+    cleanup_free char *policy = xasprintf("%s/" IMAGE_POLICY_DIR, r->local_config);
+    return stamp_tree(policy, 0, &count, &stamp) ? stamp : 0;
 }
 
 int keystore_add(const struct rkt *r, const char *prefix, const char *fingerprint,

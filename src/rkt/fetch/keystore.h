@@ -42,8 +42,8 @@ int keystore_load_cosign(const struct rkt *r, struct arena *a, const char *regis
 int keystore_trusts_cosign(const struct rkt *r, const char *registry, const char *repository,
                            const char *fingerprint, struct err *e);
 
-/* Returns a number that changes when a key is added, emptied or removed, or 0 if the folders cannot
- * tell. It reads no key. */
+/* Returns a number that changes when a key is added, emptied or removed and with the trust policy,
+ * or 0 if the folders cannot tell. It reads no key. */
 uint64_t keystore_stamp(const struct rkt *r);
 
 /* Trusts an armored key for a prefix, or for all names when that is NULL. ret_path (a new string):

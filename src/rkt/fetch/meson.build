@@ -5,13 +5,13 @@ dep_rkt_config = declare_dependency(link_with: lib_rkt_config, dependencies: dep
 
 lib_rkt_fetch = static_library('rkt_fetch',
   'aci.c', 'aci_check.c', 'aci_name.c', 'challenge.c', 'cosign.c', 'discover.c', 'discovery.c', 'docker_archive.c', 'download.c',
-  'fetch.c', 'fetcher.c', 'keystore.c', 'layered.c', 'layout.c',
+  'fetch.c', 'fetcher.c', 'image_policy.c', 'keystore.c', 'layered.c', 'layout.c',
   'layout_fetch.c', 'oci.c', 'partial.c', 'pgp.c', 'progress.c', 'reference.c', 'registry.c', 'registry_auth.c',
   'registry_layers.c', 'registry_signature.c', 'review.c', 'signature.c',
   include_directories: inc,
-  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client, dep_gpgme, dep_archive, dep_crypto])
+  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client, dep_gpgme, dep_archive, dep_crypto, dep_tpm])
 dep_rkt_fetch = declare_dependency(link_with: lib_rkt_fetch,
-  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client, dep_gpgme, dep_archive, dep_crypto])
+  dependencies: [dep_rkt_config, dep_rkt_appc, dep_rkt_store, dep_http_client, dep_gpgme, dep_archive, dep_crypto, dep_tpm])
 
 unit_tests += [
   ['rkt', 'rkt_config', files('test_config.c'), dep_rkt_config],

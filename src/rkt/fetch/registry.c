@@ -1,5 +1,6 @@
 #include "rkt/fetch/registry.h"
 
+#include "rkt/fetch/image_policy.h"
 #include "rkt/fetch/registry_internal.h"
 
 #define SESSION_MEMORY_MAX ((size_t)64 << 20)
@@ -110,6 +111,22 @@ int registry_find(struct store *s, const struct ref *ref, const struct documents
     return layered_find(s, documents, ref->digest, &from, is_latest(ref), ret_key);
 }
 
+/* This spares the download of an image that could not start. */
+static int check_trust(struct session *s, const char *digest, struct err *e)
+{
+    cleanup_free char *name = xasprintf("%s/%s", s->ref->registry, s->ref->repository);
+    const struct origin image = {slice_str(name), .registry = slice_str(s->ref->registry),
+                                 .repository = slice_str(s->ref->repository),
+                                 .pulled = slice_str(digest)};
+    struct err why = {0};
+
+    if (s->at->policy && image_policy_check(s->at->policy, image, &why) == 0)
+        return 0;
+    if (s->at->keys)
+        return session_check_signature(s, digest, e);
+    return s->at->policy ? err_say(e, REGISTRY_NOT_SIGNED, "%s", why.msg) : 0;
+}
+
 static int fetch_image_of(struct session *s, struct store *store, struct arena *a,
                           struct documents *documents, char *ret_key, char *digest, struct err *e)
 {
@@ -127,7 +144,7 @@ static int fetch_image_of(struct session *s, struct store *store, struct arena *
     if (wanted && strcmp(digest, wanted) != 0)
         return err_set(e, ERR_MALFORMED, "%s sent the manifest %s, and not %s that was asked for",
                        s->server, digest, wanted);
-    r = s->at->keys ? session_check_signature(s, digest, e) : 0;
+    r = check_trust(s, digest, e);
     if (r < 0)
         return r;
     if (layered_find(store, documents, digest, &from, is_latest(s->ref), ret_key) == 0)
@@ -147,6 +164,19 @@ static int record_signer(struct session *s, struct store *store, const char *key
         return r;
     image.is_signed = true;
     snprintf(image.signer, sizeof(image.signer), "%s", s->signer->fingerprint);
+    return store_update(store, &image, e);
+}
+
+/* A policy may list an index, whose digest the image's manifest lacks. */
+static int record_digest(struct session *s, struct store *store, const char *key,
+                         const char *digest, struct err *e)
+{
+    struct image image;
+    const int r = store_find_key(store, &s->arena, key, &image, e);
+
+    if (r < 0 || geteuid() != 0 || !image.by_root || strcmp(image.repo_digest, digest) == 0)
+        return r;
+    snprintf(image.repo_digest, sizeof(image.repo_digest), "%s", digest);
     return store_update(store, &image, e);
 }
 
@@ -188,6 +218,8 @@ int registry_fetch(const struct rkt *r, struct http_session *h, const struct reg
     int result = fetch_image_of(&s, store, a, documents, ret_key, ret_digest, e);
     if (result == 0 && s.signer)
         result = record_signer(&s, store, ret_key, e);
+    if (result == 0 && at->policy)
+        result = record_digest(&s, store, ret_key, ret_digest, e);
     session_deinit(&s);
     return result;
 }

@@ -22,6 +22,7 @@
  *   vm-sessions             a virtual machine's socket for enter and kill
  *   appsinfo/APP/manifest   the image's manifest
  *   appsinfo/APP/signer     who signed the image, if anybody
+ *   appsinfo/APP/origin     what a trust policy judges (store/origin.h), if one is enforced
  *   appsinfo/APP/devices/   copies of the device nodes that are volumes; root only
  */
 #ifndef RKT_POD_POD_H

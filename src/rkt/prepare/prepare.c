@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "rkt/appc/app_options.h"
+#include "rkt/fetch/image_policy.h"
 #include "rkt/pod/mutable.h"
 #include "rkt/prepare/copy.h"
 #include "rkt/prepare/filter.h"
@@ -200,6 +201,9 @@ static int make_app(const struct prepare *p, int podfd, size_t i, struct err *e)
     snprintf(path, sizeof path, "appsinfo/%s/signer", app->name);
     if (r == 0 && image->is_signed)
         r = put(p, podfd, path, slice_str(*image->signer ? image->signer : "unknown"), e);
+    snprintf(path, sizeof path, "appsinfo/%s/origin", app->name);
+    if (r == 0 && image_policy_is_enforced(p->r))
+        r = put(p, podfd, path, origin_write_all(p->a, image), e);
     if (r == 0)
         r = make_filter(p, podfd, i, e);
     if (r == 0)

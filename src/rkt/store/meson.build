@@ -1,5 +1,5 @@
 lib_rkt_store = static_library('rkt_store',
-  'add.c', 'blob.c', 'check.c', 'content.c', 'dependency.c', 'find.c', 'implied.c', 'lock.c', 'record.c', 'remote.c', 'signed.c', 'store.c', 'sweep.c',
+  'add.c', 'blob.c', 'check.c', 'content.c', 'dependency.c', 'find.c', 'implied.c', 'lock.c', 'origin.c', 'record.c', 'remote.c', 'signed.c', 'store.c', 'sweep.c',
   'tree.c', 'tree_gc.c', 'tree_verify.c', 'usage.c',
   include_directories: inc, dependencies: [dep_rkt_appc, dep_rkt_pack])
 dep_rkt_store = declare_dependency(link_with: lib_rkt_store, dependencies: [dep_rkt_appc, dep_rkt_pack])

@@ -71,6 +71,8 @@ static int is_still_signed(const struct catalog *c, const struct image *record, 
     const char *registry = annotation(record, "registryurl");
     const char *repository = annotation(record, "repository");
 
+    if (c->policy)
+        return image_policy_check(c->policy, origin_of(record), NULL) == 0;
     if (!c->trust || record->is_aci || !*record->signer || !registry || !repository)
         return 0;
     return keystore_trusts_cosign(c->trust, registry, repository, record->signer, e);
@@ -79,7 +81,8 @@ static int is_still_signed(const struct catalog *c, const struct image *record, 
 /* This alone decides what may run. pinned is the digest that the pod names, in full, or NULL. */
 static bool may_run(const struct catalog *c, const struct catalog_record *r, const char *pinned)
 {
-    return !c->trust || r->is_signed || (pinned && r->digest && strcmp(r->digest, pinned) == 0);
+    return !c->trust || r->is_signed ||
+           (!c->policy && pinned && r->digest && strcmp(r->digest, pinned) == 0);
 }
 
 int catalog_add(struct catalog *c, const struct image *record, struct err *e)
@@ -151,7 +154,8 @@ int catalog_finish(struct catalog *c)
         const struct catalog_record *owner = r->tag ? map_get(&newest, slice_str(r->tag)) : NULL;
         if (owner && strcmp(owner->image->id, r->image->id) == 0 && may_run(c, r, NULL))
             add_name(c, &r->image->repo_tags, &r->image->n_repo_tags, r->tag);
-        add_name(c, &r->image->repo_digests, &r->image->n_repo_digests, r->digest);
+        if (may_run(c, r, r->digest))
+            add_name(c, &r->image->repo_digests, &r->image->n_repo_digests, r->digest);
     }
     map_deinit(&newest);
     return arena_failed(c->arena) ? ERR_LIMIT : 0;
@@ -171,8 +175,9 @@ static int see_record(void *ctx, const struct image *record)
 
 static int read_store(struct catalog *c, struct store *store, struct err *e)
 {
-    const int r = store_each(store, see_record, &(struct reading){c, e}, e) ?: catalog_finish(c);
+    int r = c->trust ? image_policy_load(c->trust, c->arena, &c->policy, e) : 0;
 
+    r = r ?: store_each(store, see_record, &(struct reading){c, e}, e) ?: catalog_finish(c);
     return r < 0 && arena_failed(c->arena) ? err_say(e, r, "the store has too many images") : r;
 }
 
@@ -266,9 +271,9 @@ int images_resolve(const struct cri *cri, struct store *store, struct arena *a,
             image = it->image;
     if (image && !choose_record(&c, image, pinned))
         return err_say(e, ERR_NOT_TRUSTED,
-                       "'%.200s' is signed by no key that is trusted for it, and the pod does not "
+                       "'%.200s' is signed by no key that is trusted for it, and the %s does not "
                        "name it by its digest",
-                       named);
+                       named, c.policy ? "trust policy" : "pod");
     /* The record is read again, so its owner is looked at again. */
     for (struct catalog_record *it; image && (it = choose_record(&c, image, pinned));) {
         it->image = NULL;

@@ -33,6 +33,7 @@ struct catalog {
     /* Its keys are required, or NULL. Then only signed images have tags, so that kubelet pulls the
      * others again. */
     const struct rkt *trust;
+    const struct tpm_policy *policy; /* If trust has one, only what it allows counts as signed. */
     const char *only_id; /* Unless it is NULL, the records of other images count as unsigned. */
     struct catalog_record *records;
     Cri__ListImagesResponse list;

@@ -5,6 +5,7 @@
 #define RKT_CRI_IMAGES_H
 
 #include "rkt/cri/cri.h"
+#include "rkt/fetch/image_policy.h"
 #include "rkt/store/store.h"
 
 extern const struct grpc_method image_methods[];
@@ -16,7 +17,7 @@ void images_close(struct images *images);
 /* Whose keys have to have signed the images, or NULL. */
 static inline const struct rkt *images_trust(const struct cri *cri)
 {
-    return cri->conf->require_trust ? cri->rkt : NULL;
+    return cri->conf->require_trust || image_policy_is_enforced(cri->rkt) ? cri->rkt : NULL;
 }
 
 struct container_image {
