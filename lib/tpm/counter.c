@@ -78,6 +78,29 @@ int tpm_counter_certify(struct tpm *t, struct arena *a, uint32_t index, struct s
               : tpm_signed_copy(a, message, signature, ret, e);
 }
 
+/* The label is the index's authPolicy, which these attributes leave unused. */
+int tpm_label_define(struct tpm *t, uint32_t index, const uint8_t label[SHA256_BYTES],
+                     struct err *e)
+{
+    TPM2B_NV_PUBLIC area = {.nvPublic = {index, TPM2_ALG_SHA256,
+                                         TPMA_NV_OWNERREAD | TPMA_NV_OWNERWRITE | TPMA_NV_NO_DA,
+                                         .authPolicy.size = SHA256_BYTES, .dataSize = 1}};
+
+    memcpy(area.nvPublic.authPolicy.buffer, label, SHA256_BYTES);
+    const TSS2_RC rc = esys.NV_DefineSpace(
+        t->context, ESYS_TR_RH_OWNER, ONE_SESSION(ESYS_TR_PASSWORD), NULL, &area, &(ESYS_TR){0});
+    return rc ? tpm_fail(t, rc, "create a label", e) : 0;
+}
+
+int tpm_label_read(struct tpm *t, uint32_t index, uint8_t ret[SHA256_BYTES], struct err *e)
+{
+    struct tpm_index nv;
+    const int r = tpm_index_open(t, index, &nv, e);
+
+    memcpy(ret, nv.area.authPolicy.buffer, SHA256_BYTES);
+    return r;
+}
+
 int tpm_reset_count(struct tpm *t, uint32_t *ret, struct err *e)
 {
     cleanup_free TPMS_TIME_INFO *now = NULL;

@@ -19,6 +19,12 @@ int tpm_counter_increment(struct tpm *t, uint32_t index, struct err *e);
 int tpm_counter_certify(struct tpm *t, struct arena *a, uint32_t index, struct slice nonce,
                         struct tpm_signed *ret, struct err *e);
 
+/* A label is 32 public bytes that an NV index gets when it is created, so no power cut leaves half
+ * of one. The TPM's owner can delete it. Reading a free index gives -ENOENT. */
+int tpm_label_define(struct tpm *t, uint32_t index, const uint8_t label[SHA256_BYTES],
+                     struct err *e);
+int tpm_label_read(struct tpm *t, uint32_t index, uint8_t ret[SHA256_BYTES], struct err *e);
+
 /* Reads the TPM's own count of the machine's boots, which quotes also have (part 3, 29.1). */
 int tpm_reset_count(struct tpm *t, uint32_t *ret, struct err *e);
 

@@ -63,6 +63,7 @@ static const struct {
     {TPM2_RC_PCR_CHANGED, ERR_UNAVAILABLE, "its PCRs keep changing; try again"},
     {TPM2_RC_POLICY_FAIL, ERR_NOT_TRUSTED,
      "the machine is not in the state that the key is bound to"},
+    {TPM2_RC_POLICY, ERR_NOT_TRUSTED, "its counter has revoked this copy of the key"},
     {TPM2_RC_SIGNATURE, ERR_NOT_TRUSTED, "the signature does not match the key"},
     {TPM2_RC_INTEGRITY, ERR_NOT_TRUSTED,
      "the data was made for another TPM, or before this one was cleared, or is damaged"},

@@ -1,7 +1,7 @@
 #include "tpm/seal.h"
 
 #include "crypto/ecdsa.h"
-#include "tpm/device_internal.h"
+#include "tpm/ak_internal.h"
 #include "tpm/public.h"
 
 /* Extending any PCR spoils a session between TPM2_PolicyPCR and its use, and each pod may do so. */
@@ -48,6 +48,33 @@ int tpm_authority_policy_digest(const EVP_PKEY *authority, uint8_t out[SHA256_BY
     tpm_public_name(tpm_public_slice(&area), input.name);
     sha256(slice_of(&input, sizeof input), first);
     sha256(slice_of(first, sizeof first), out); /* This adds the policyRef, which is empty. */
+    return 0;
+}
+
+int tpm_counter_policy_digest(struct tpm *tpm, const struct tpm_state *state,
+                              uint8_t out[SHA256_BYTES], struct err *e)
+{
+    struct {
+        uint8_t operand[8], offset[2], operation[2];
+    } comparison = {.operation = {0, TPM2_EO_UNSIGNED_LE}};
+    struct {
+        uint8_t previous[SHA256_BYTES], command[4], comparison[SHA256_BYTES], name[TPM_NAME_BYTES];
+    } input;
+    cleanup_free TPM2B_NAME *name = NULL;
+    struct tpm_index nv;
+    const int r = tpm_index_open(tpm, state->counter, &nv, e);
+
+    if (r < 0)
+        return r;
+    const TSS2_RC rc = esys.TR_GetName(tpm->context, nv.tr, &name);
+    if (rc)
+        return tpm_fail(tpm, rc, "name the counter", e);
+    put_be64(comparison.operand, state->counter_max);
+    tpm_pcrs_policy_digest(&state->pcrs, input.previous);
+    put_be32(input.command, TPM2_CC_PolicyNV);
+    sha256(slice_of(&comparison, sizeof comparison), input.comparison);
+    memcpy(input.name, name->name, sizeof input.name);
+    sha256(slice_of(&input, sizeof input), out);
     return 0;
 }
 
@@ -202,6 +229,15 @@ static TSS2_RC run_policy(const struct tpm_handle *session, const struct tpm_pcr
     return tpm_rc_base(rc) == TPM2_RC_VALUE ? TPM2_RC_POLICY_FAIL : rc;
 }
 
+static TSS2_RC compare_counter(const struct tpm_handle *session, ESYS_TR counter, uint64_t max)
+{
+    TPM2B_OPERAND operand = {sizeof max};
+
+    put_be64(operand.buffer, max);
+    return esys.PolicyNV(session->tpm->context, counter, counter, session->tr,
+                         ONE_SESSION(ESYS_TR_PASSWORD), &operand, 0, TPM2_EO_UNSIGNED_LE);
+}
+
 static TSS2_RC read_key(const struct tpm_handle *object, ESYS_TR session, uint8_t *ret_key)
 {
     cleanup_free TPM2B_SENSITIVE_DATA *data = NULL;
@@ -223,6 +259,7 @@ int tpm_unseal(struct tpm *tpm, const struct tpm_sealed *sealed, const struct tp
 {
     cleanup_tpm_handle struct tpm_handle parent = {tpm, ESYS_TR_NONE}, object = {tpm, ESYS_TR_NONE};
     struct approval approval;
+    struct tpm_index counter = {0};
     unsigned tries = 0;
     int r = state->authority ? approve(tpm, state, &approval, e) : 0;
 
@@ -234,12 +271,16 @@ int tpm_unseal(struct tpm *tpm, const struct tpm_sealed *sealed, const struct tp
         rc = load(&object, parent.tr, sealed);
     if (rc)
         return tpm_fail(tpm, rc, "load a sealed key", e);
+    if (state->counter && (r = tpm_index_open(tpm, state->counter, &counter, e)) < 0)
+        return r;
     do {
         cleanup_tpm_handle struct tpm_handle session = {tpm, ESYS_TR_NONE};
 
         rc = start_session(&session, parent.tr, TPM2_SE_POLICY, TPMA_SESSION_ENCRYPT);
         if (!rc)
             rc = run_policy(&session, &state->pcrs, state->authority ? &approval : NULL);
+        if (!rc && state->counter)
+            rc = compare_counter(&session, counter.tr, state->counter_max);
         if (!rc)
             rc = read_key(&object, session.tr, ret_key);
     } while (rc == TPM2_RC_PCR_CHANGED && ++tries < UNSEAL_TRIES);

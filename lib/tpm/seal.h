@@ -26,6 +26,9 @@ struct tpm_state {
     struct tpm_pcrs pcrs;
     EVP_PKEY *authority; /* It has signed the state, or is NULL for a key bound to these values. */
     struct slice signature; /* It has the form of tpm_release.signature. */
+    /* Without an authority, this may be the NV index of a counter that is at most counter_max. */
+    uint32_t counter;
+    uint64_t counter_max;
 };
 
 /* Computes the digest of the policy "any state that this key has signed" (TPM2_PolicyAuthorize,
@@ -33,7 +36,12 @@ struct tpm_state {
 int tpm_authority_policy_digest(const EVP_PKEY *authority, uint8_t out[SHA256_BYTES],
                                 struct err *e);
 
-/* Seals key to that digest, or to one of tpm_pcrs_policy_digest. The policy need not hold now. */
+/* Computes the digest of the policy for a state with a counter, which tpm_counter_read has created
+ * (TPM2_PolicyPCR, and then TPM2_PolicyNV, part 3, 23.9). */
+int tpm_counter_policy_digest(struct tpm *tpm, const struct tpm_state *state,
+                              uint8_t out[SHA256_BYTES], struct err *e);
+
+/* Seals key to either digest, or to one of tpm_pcrs_policy_digest. The policy need not hold now. */
 int tpm_seal(struct tpm *tpm, const uint8_t policy[SHA256_BYTES],
              const uint8_t key[TPM_SEAL_KEY_BYTES], struct tpm_sealed *ret, struct err *e);
 /* Gives ERR_NOT_TRUSTED unless the machine is in that state, the state fits the object's policy,

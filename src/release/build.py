@@ -1,4 +1,5 @@
 """stead update build: from a list of packages to a signed release."""
+import json
 import os
 import platform
 import re
@@ -12,15 +13,18 @@ import manifest
 import package_list
 import pe
 import rootfs
+import sign
 from shell import MIB, Error, Progress, require, require_root, round_up, run, sha256_of
 
 TOOLS = {"mmdebstrap": "mmdebstrap", "mksquashfs": "squashfs-tools", "veritysetup": "cryptsetup-bin", "objcopy": "binutils",
-         "osslsigncode": "osslsigncode", "mkfs.fat": "dosfstools", "mcopy": "mtools", "lz4": "lz4", "depmod": "kmod"}
+         "lz4": "lz4", "depmod": "kmod"}
 SUITES = ("bookworm", "trixie")
 BLOCK = 4096
 STUB = "usr/lib/systemd/boot/efi/linuxx64.efi.stub"
 # No failure may end in a shell or a halt, and systemd must not mount partitions that it finds.
 COMMAND_LINE = "panic=10 systemd.crash_reboot systemd.gpt_auto=0"
+# Credentials from the firmware or a hypervisor can set root's password, and nothing measures them.
+COMMAND_LINE_ENCRYPTED = "systemd.import_credentials=no"
 COMMAND_LINE_MAX = 1800  # The kernel cuts it off at 2047 bytes, and the root's hash comes last.
 
 
@@ -29,7 +33,7 @@ class Options:
     list_file: Path
     directory: Path
     name: str
-    key: Path
+    key: Path | None
     cert: Path
     suite: str | None
     mirrors: list[str]
@@ -37,6 +41,8 @@ class Options:
     cmdline: str
     cache: Path | None
     tree: Path | None
+    encrypt: bool
+    generation: int | None
 
 
 def check_cmdline(text: str) -> None:
@@ -45,20 +51,6 @@ def check_cmdline(text: str) -> None:
     for word in text.split():
         if word.partition("=")[0] in ("--", "panic", "root", "init", "rdinit", "stead.root"):
             raise Error(f"--cmdline cannot have '{word}', because the release decides how it boots")
-
-
-def public_key(key: Path, cert: Path) -> bytes:
-    """Firmware is only sure to know RSA with 2048 bits."""
-    if b"ENCRYPTED" in key.read_bytes():
-        raise Error(f"{key} has a passphrase; give a copy without one")
-    public = run("openssl", "pkey", "-in", key, "-pubout")
-    if b"-----BEGIN CERTIFICATE-----" not in cert.read_bytes():
-        raise Error(f"{cert} is not a certificate in PEM")
-    if run("openssl", "x509", "-in", cert, "-noout", "-pubkey") != public:
-        raise Error(f"{cert} is not a certificate of {key}")
-    if not re.search(rb"\(2048 bit\)\s+Modulus", run("openssl", "pkey", "-pubin", "-noout", "-text", stdin=public)):
-        raise Error(f"{key} is not an RSA key of 2048 bits")
-    return public
 
 
 def read_kernel(root: Path) -> tuple[str, bytes]:
@@ -83,47 +75,31 @@ def make_root_image(root: Path, image: Path, epoch: int) -> str:
     return f"{root_hash[1]},{size // BLOCK}"
 
 
-def make_uki(stub: Path, sections: dict[str, bytes], options: Options, epoch: int, work: Path) -> Path:
+def make_uki(stub: Path, sections: dict[str, bytes], unsigned: Path, epoch: int, work: Path) -> None:
     flags = []
     addresses = pe.Image(stub.read_bytes()).addresses_for([len(content) for content in sections.values()])
     for (name, content), address in zip(sections.items(), addresses):
         (work / name).write_bytes(content)
         flags += ["--add-section", f"{name}={work / name}", "--change-section-vma", f"{name}={address:#x}"]
-    unsigned, signed = work / "unsigned.efi", work / "BOOTX64.EFI"
     run("objcopy", "--strip-all", *flags, stub, unsigned)
     # The objcopy of Debian 12 ignores SOURCE_DATE_EPOCH.
     unsigned.write_bytes(pe.Image(unsigned.read_bytes()).with_time(epoch))
-    run("osslsigncode", "sign", "-h", "sha256", "-time", epoch, "-key", options.key, "-certs", options.cert, "-in", unsigned, "-out", signed)
-    return signed
 
 
-def make_boot_image(uki: Path, image: Path, epoch: int) -> None:
-    size = round_up(uki.stat().st_size * 101 // 100 + MIB // 4, MIB)
-    if size > manifest.MAX_BOOT_SIZE:
-        raise Error("the kernel and the initrd are larger than a boot partition")
-    variables = {"SOURCE_DATE_EPOCH": str(epoch), "MTOOLS_SKIP_CHECK": "1"}
-    run("mkfs.fat", "--invariant", "-C", image, size // 1024)
-    run("mmd", "-i", image, "::EFI", "::EFI/BOOT", env=variables)
-    run("mcopy", "-i", image, uki, "::EFI/BOOT/BOOTX64.EFI", env=variables)
-
-
-def describe(path: Path) -> manifest.File:
-    return manifest.File(path.stat().st_size, sha256_of(path))
-
-
-def unpack_tree(tree: Path, root: Path) -> None:
+def unpack_tree(tree: Path, root: Path, encrypt: bool) -> None:
     bootstrap.extract(tree.absolute(), root)
     installed = run("chroot", root, "dpkg-query", "--show", "--showformat=${Package},${Provides},").decode().replace(",", " ").split()
-    if missing := package_list.with_needs([], installed):
+    if missing := package_list.with_needs([], installed, encrypt):
         raise Error(f"{tree} lacks packages that a release needs: {' '.join(missing)}")
 
 
 def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int], key: bytes, out: Path, work: Path) -> None:
-    progress = Progress(5)
+    progress = Progress(5 if options.key else 4)
+    generation = (options.generation or 1) if options.encrypt else 0
     root = work / "root"
     if options.tree:
         progress.step(f"Unpacking {options.tree}")
-        unpack_tree(options.tree, root)
+        unpack_tree(options.tree, root, options.encrypt)
     else:
         progress.step(f"Installing the packages of Debian {job.suite}")
         bootstrap.unpack(job, root, work, options.cache)
@@ -133,21 +109,24 @@ def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int]
     version, kernel = read_kernel(root)
     stub_version = int(run("chroot", root, "dpkg-query", "--show", "--showformat=${Version}", "systemd-boot-efi")[:3])
     rootfs.finish(root, options.name, key, options.files, ids, job.epoch)
+    if generation:
+        rootfs.add_generation(root, generation)
     ramdisk = initrd.make(root, version, work)
     progress.step("Writing root.img")
     verity = make_root_image(root, out / "root.img", job.epoch)
-    progress.step("Writing boot.img")
-    cmdline = f"{options.cmdline} {COMMAND_LINE} stead.root={verity}".strip()
+    progress.step("Writing the kernel image")
+    fixed = f"{COMMAND_LINE} {COMMAND_LINE_ENCRYPTED}" if generation else COMMAND_LINE
+    cmdline = f"{options.cmdline} {fixed} stead.root={verity}".strip()
     # The kernel comes last, because it may use the memory behind it.
     sections = {".osrel": (root / "usr/lib/os-release").read_bytes(), ".cmdline": cmdline.encode(), ".initrd": ramdisk, ".linux": kernel}
-    uki = make_uki(root / STUB, sections, options, job.epoch, work)
-    make_boot_image(uki, out / "boot.img", job.epoch)
-    progress.step("Signing release.json")
-    image = pe.Image(uki.read_bytes())
-    release = manifest.Manifest(options.name, describe(out / "root.img"), describe(out / "boot.img"))
-    (out / "release.json").write_bytes(
-        manifest.encode(release, image.authenticode(), pe.Image(kernel).authenticode(), image.events(stub_version)))
-    run("openssl", "dgst", "-sha256", "-sign", options.key, "-out", out / "release.json.sig", out / "release.json")
+    make_uki(root / STUB, sections, out / sign.UKI, job.epoch, work)
+    certificates = "".join(re.findall(r"(?s)-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----\n",
+                                      options.cert.read_text(errors="replace") + "\n"))
+    notes = sign.Notes(options.name, generation, job.epoch, stub_version, certificates, sha256_of(out / "root.img"), sha256_of(out / sign.UKI))
+    (out / sign.NOTES).write_text(json.dumps(vars(notes), indent=2) + "\n")
+    if options.key:
+        progress.step("Signing")
+        sign.sign(out, notes, options.key)
 
 
 def check_options(options: Options, suite: str) -> None:
@@ -155,6 +134,8 @@ def check_options(options: Options, suite: str) -> None:
         raise Error("--name must be 1 to 64 letters, digits and characters of ._+~-")
     if not options.tree and suite not in SUITES:
         raise Error(f"--suite must be {' or '.join(SUITES)}")
+    if options.generation is not None and not (options.encrypt and 1 <= options.generation <= manifest.MAX_GENERATION):
+        raise Error(f"--generation needs --encrypt, and a number from 1 to {manifest.MAX_GENERATION}")
     check_cmdline(options.cmdline)
     if options.files:
         rootfs.check_files(options.files)
@@ -173,11 +154,11 @@ def build(options: Options) -> None:
     check_options(options, suite)
     debs = bootstrap.find_debs(listed.debs, options.list_file.parent)
     require({"openssl": "openssl"})
-    key = public_key(options.key, options.cert)
-    require(TOOLS)
+    key = sign.public_key(options.cert, options.key)
+    require({**TOOLS, **sign.TOOLS} if options.key else TOOLS)
     require_root()
     job = bootstrap.Bootstrap(suite, [] if options.tree else bootstrap.sources_for(options.mirrors, suite),
-                              package_list.with_needs(listed.packages, list(debs)), list(debs.values()), epoch)
+                              package_list.with_needs(listed.packages, list(debs), options.encrypt), list(debs.values()), epoch)
     directory = options.directory.resolve()
     directory.parent.mkdir(parents=True, exist_ok=True)
     with (tempfile.TemporaryDirectory(prefix="stead-release-", dir=os.environ.get("TMPDIR") or "/var/tmp") as work,
@@ -189,3 +170,5 @@ def build(options: Options) -> None:
         out.rename(directory)
     size = sum(path.stat().st_size for path in directory.iterdir())
     print(f"The release {options.name} is in {options.directory} ({round_up(size, MIB) // MIB} MiB).")
+    if not options.key:
+        print(f"It still needs 'stead update sign'. Its digest is {sha256_of(directory / sign.NOTES)}.")

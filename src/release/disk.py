@@ -13,12 +13,15 @@ from typing import BinaryIO
 
 import layout
 import manifest
+import sign
 from shell import MIB, Error, Progress, is_directory, require, require_root, run, sha256_of, walk
 
 TOOLS = {"sfdisk": "fdisk", "mke2fs": "e2fsprogs"}
 DEFAULT_IMAGE_SIZE = 16 << 30
 # Partition tables, file systems, RAID, LVM and LUKS all leave their marks this near to an end of a disk.
 ENDS = 4 * MIB
+# An encrypted data partition begins with a LUKS2 header, which the superblock of dm-integrity may follow.
+HEADERS = 17 * MIB
 # Where the directories of a machine are on its data partition.
 PLACES = {"etc": "lib/stead-os/etc", "root": "root", "home": "home", "srv": "srv", "opt": "opt", "var": "."}
 DIRECTORIES = {**{place: 0o755 for place in PLACES.values()}, "root": 0o700, "lib/stead-os/work": 0o700, "log/journal": 0o755,
@@ -34,6 +37,7 @@ class Options:
     root_size: int
     files: Path | None
     hostname: str | None
+    integrity: bool
     erase: bool
 
 
@@ -133,7 +137,17 @@ def copy_image(source: Path, expected: manifest.File, target: BinaryIO, offset: 
         raise Error(f"{source} changed while it was copied")
 
 
-def write(options: Options, target: BinaryIO, size: int, described: bytes, data: Path, progress: Progress) -> None:
+def pack_first_files(data: Path, options: Options) -> bytes:
+    """Only the machine itself can make its encrypted partition. Its first boot takes the files from the empty slot b."""
+    header = b"stead-first-files-1\n" + (b"integrity\n" if options.integrity else b"")
+    # Compression also keeps runs of zeros out of the archive, whose end such a run marks.
+    packed = header.ljust(512, b"\0") + run("tar", "-cz", "--numeric-owner", "-C", data, ".") + bytes(2 * MIB)
+    if len(packed) > options.root_size:
+        raise Error("for a release that encrypts, --files must be smaller than --root-size")
+    return packed
+
+
+def write(options: Options, target: BinaryIO, size: int, described: bytes, data: Path | bytes, progress: Progress) -> None:
     """The partition table is the first to go and the last to come, so that a disk which was not finished does not boot."""
     release = manifest.decode(described)
     partitions = layout.plan(size, options.root_size, release)
@@ -146,8 +160,12 @@ def write(options: Options, target: BinaryIO, size: int, described: bytes, data:
     copy_image(options.release / "boot.img", release.boot, target, boot_a.start)
     write_at(target, boot_a.start + boot_a.size - manifest.MAX_SIZE, described.ljust(manifest.MAX_SIZE, b"\0"))
     progress.step("Making the data partition")
-    run("mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-L", "stead-data", "-E", f"offset={var.start},nodiscard", "-d", data,
-        options.target.absolute(), f"{var.size // 1024}k")
+    if isinstance(data, bytes):
+        write_at(target, var.start, bytes(HEADERS))
+        write_at(target, root_b.start, data)
+    else:
+        run("mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-L", "stead-data", "-E", f"offset={var.start},nodiscard", "-d", data,
+            options.target.absolute(), f"{var.size // 1024}k")
     os.fsync(target.fileno())
     progress.step("Writing the partition table")
     run("sfdisk", "--quiet", "--wipe=never", "--wipe-partitions=never", options.target.absolute(),
@@ -156,6 +174,8 @@ def write(options: Options, target: BinaryIO, size: int, described: bytes, data:
 
 def verify(directory: Path) -> bytes:
     """Returns release.json, if the images are those that it describes."""
+    if (directory / sign.NOTES).exists():
+        raise Error(f"{directory} still needs 'stead update sign'")
     with (directory / "release.json").open("rb") as file:
         described = file.read(manifest.MAX_SIZE + 1)
     release = manifest.decode(described)
@@ -165,7 +185,7 @@ def verify(directory: Path) -> bytes:
     return described
 
 
-def write_existing(options: Options, described: bytes, data: Path, progress: Progress) -> None:
+def write_existing(options: Options, described: bytes, data: Path | bytes, progress: Progress) -> None:
     is_disk = options.target.is_block_device()
     if is_disk and options.size:
         raise Error("--size is for image files; a disk is used whole")
@@ -181,7 +201,7 @@ def write_existing(options: Options, described: bytes, data: Path, progress: Pro
         write(options, target, size, described, data, progress)
 
 
-def write_new(options: Options, described: bytes, data: Path, progress: Progress) -> None:
+def write_new(options: Options, described: bytes, data: Path | bytes, progress: Progress) -> None:
     if options.target.resolve().parent.is_relative_to("/dev") and not options.target.resolve().is_relative_to("/dev/shm"):
         raise Error(f"there is no disk {options.target}")
     size = options.size or DEFAULT_IMAGE_SIZE
@@ -204,5 +224,11 @@ def install(options: Options) -> None:
         make_data(data, options.files, options.hostname)
         progress.step("Verifying the release")
         described = verify(options.release)
-        (write_existing if options.target.exists() else write_new)(options, described, data, progress)
-    print(f"{options.target} has the release {manifest.decode(described).name} in slot a.")
+        release = manifest.decode(described)
+        if options.integrity and not release.generation:
+            raise Error("--integrity needs a release that was built with --encrypt")
+        content = pack_first_files(data, options) if release.generation else data
+        (write_existing if options.target.exists() else write_new)(options, described, content, progress)
+    print(f"{options.target} has the release {release.name} in slot a.")
+    if release.generation:
+        print("Its first boot encrypts the data partition. That needs Secure Boot, and a TPM that has been cleared if it served another disk.")

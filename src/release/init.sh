@@ -1,7 +1,7 @@
 #!/bin/sh
 #
-# The initrd's first process, in busybox. It finds the slot that the firmware has started, opens its root with dm-verity, mounts
-# the data partition and starts systemd. After any failure it exits, whereupon the kernel panics and the machine reboots.
+# The initrd's first process, in busybox. It finds the slot that the firmware has started, opens its root with dm-verity, unlocks and
+# mounts the data partition and starts systemd. After any failure it exits, whereupon the kernel panics and the machine reboots.
 #
 # busybox's shell has `read -t`.
 # shellcheck disable=SC3045
@@ -10,6 +10,7 @@ set -eu
 export PATH=/bin
 STATE=/run/stead-os
 EFIVARS=/sys/firmware/efi/efivars
+GENERATION=/usr/lib/stead-os/generation # Only a release that encrypts has this file.
 DISK_WAIT_S=120 # RAID controllers and USB can take a minute.
 
 say() { echo "stead initrd: $*"; }
@@ -106,6 +107,8 @@ find_disk() {
         load_drivers
     done
     echo "$SLOT" >$STATE/slot
+    ln -s "/dev/${DISK##*/}" $STATE/disk
+    ln -s $GENERATION $STATE/generation
     ln -s $EFIVARS $STATE/efivars
     ln -s /usr/lib/stead-os/key.pem $STATE/key.pem
 }
@@ -115,15 +118,37 @@ mount_root() {
     table="0 $((ROOT_BLOCKS * 8)) verity 1 $device $device 4096 4096 $ROOT_BLOCKS $ROOT_BLOCKS sha256 $ROOT_HASH -"
     DM_DISABLE_UDEV=1 dmsetup create stead-root --readonly --table "$table 1 restart_on_corruption"
     mount -t squashfs -o ro /dev/mapper/stead-root /sysroot
+    for name in dev proc sys run; do
+        mount -o rbind /$name /sysroot/$name
+    done
+}
+
+# The programs and modules come from the verified root. Some of the modules are for a keyboard, and a kernel may lack some.
+unlock_data() {
+    chroot /sysroot /sbin/modprobe -a -q dm_crypt dm_integrity aesni_intel xts ecb authenc algif_skcipher tpm_crb tpm_tis \
+        usbhid hid_generic uhci_hcd ohci_pci hyperv_keyboard || true
+    ln -s /dev/mapper/stead-data $STATE/data-open
+    mkdir -m 700 /run/cryptsetup
+    : >$STATE/locked
+    PATH=/usr/sbin:/usr/bin /bin/chroot /sysroot /usr/libexec/stead/bin/stead-fleet update unlock
+}
+
+# The TPM refuses an ended release, but somebody may have typed the recovery key.
+check_generation() {
+    [ -e /sysroot/var/lib/stead-update/generation ] || return 0
+    read -r lowest </sysroot/var/lib/stead-update/generation
+    read -r own </sysroot$GENERATION
+    [ "$own" -ge "$lowest" ] || die "this release was ended: it has generation $own, and the machine needs $lowest"
 }
 
 # A file system that e2fsck will not repair unasked may still mount, and a machine that runs can be repaired from afar.
 mount_data() {
+    [ ! -e /sysroot$GENERATION ] || unlock_data
     device=$(readlink $STATE/data)
-    mount -o bind /dev /sysroot/dev
+    [ ! -e $STATE/volume ] || device=$(readlink $STATE/data-open)
     chroot /sysroot /sbin/e2fsck -p "$device" || [ $? -lt 4 ] || say "the data partition has errors that need e2fsck"
-    umount /sysroot/dev
     mount -t ext4 "$device" /sysroot/var
+    [ ! -e $STATE/recovered ] || check_generation
 }
 
 # The initrd's files are deleted when systemd starts, so the guard uses only what the shell has built in, and what it has opened.
@@ -161,6 +186,8 @@ start_guard() {
 mount_state() {
     changes=/sysroot/var/lib/stead-os
     features=index=off,metacopy=off,xino=off,redirect_dir=off
+    mkdir $STATE/release-etc
+    mount -o bind /sysroot/etc /sysroot$STATE/release-etc
     mount -t overlay -o "lowerdir=/sysroot/etc,upperdir=$changes/etc,workdir=$changes/work,$features" etc /sysroot/etc
     for name in root home srv opt; do
         [ -d /sysroot/var/$name ] || mkdir /sysroot/var/$name || continue
@@ -184,6 +211,6 @@ start_guard
 mount_state
 make_machine_id
 for name in dev proc sys run; do
-    mount -o move /$name /sysroot/$name
+    umount -l /$name
 done
 exec switch_root /sysroot /sbin/init

@@ -1,4 +1,4 @@
-"""The command line of `stead update build` and `stead update disk`."""
+"""The command line of `stead update build`, `sign` and `disk`."""
 import argparse
 import sys
 from pathlib import Path
@@ -6,6 +6,7 @@ from pathlib import Path
 import build
 import disk
 import layout
+import sign
 from cli import USAGE_STATUS, Parser, run_command
 from shell import Error
 
@@ -19,13 +20,13 @@ def size(text: str) -> int:
 
 def build_parser() -> Parser:
     parser = Parser("stead update build", "stead update build [OPTION]... LIST DIR", allow_abbrev=False, description=(
-        "Makes a signed release in the new directory DIR. LIST is a file with one Debian package in each line: NAME, NAME=VERSION "
+        "Makes a release in the new directory DIR. LIST is a file with one Debian package in each line: NAME, NAME=VERSION "
         "or FILE.deb. The same inputs give the same bytes. It needs root."))
     add = parser.add_argument
     add("list_file", metavar="LIST", type=Path, help=argparse.SUPPRESS)
     add("directory", metavar="DIR", type=Path, help=argparse.SUPPRESS)
     add("--name", metavar="NAME", required=True, help="the release's name, such as 2027.1; required")
-    add("--key", metavar="FILE", required=True, type=Path, help="the private key, RSA 2048 in PEM; required")
+    add("--key", metavar="FILE", type=Path, help="the private key, RSA 2048 in PEM; without it, 'stead update sign' finishes the release")
     add("--cert", metavar="FILE", required=True, type=Path, help="its certificate, which the machines' firmware holds; required")
     add("--suite", metavar="NAME", help="bookworm or trixie; by default this machine's")
     add("--mirror", dest="mirrors", metavar="MIRROR", action="append", default=[],
@@ -34,6 +35,17 @@ def build_parser() -> Parser:
     add("--tree", metavar="FILE", type=Path, help="begin with this tree of stead bake, and install nothing; LIST then has only ids")
     add("--cmdline", metavar="TEXT", default="", help="more of the kernel's command line, such as console=ttyS0")
     add("--cache", metavar="DIR", type=Path, help="keep the installed packages there, and reuse them while list and mirror are unchanged")
+    add("--encrypt", action="store_true", help="machines encrypt their data partition, for which they need a TPM and Secure Boot")
+    add("--generation", metavar="NUMBER", type=int,
+        help="with --encrypt: a machine that keeps this release ends those with a lower number for good; by default 1")
+    return parser
+
+
+def sign_parser() -> Parser:
+    parser = Parser("stead update sign", "stead update sign [OPTION]... DIR", allow_abbrev=False, description=(
+        "Signs the release in DIR, which was built without --key. It needs neither root nor a network."))
+    parser.add_argument("directory", metavar="DIR", type=Path, help=argparse.SUPPRESS)
+    parser.add_argument("--key", metavar="FILE", required=True, type=Path, help="the private key, which may have a passphrase; required")
     return parser
 
 
@@ -48,22 +60,25 @@ def disk_parser() -> Parser:
     add("--root-size", metavar="SIZE", type=size, default="2G", help="of each slot, which limits all later releases; by default 2G")
     add("--files", metavar="TREE", type=Path, help="this machine's own files, in TREE/etc, root, home, srv, opt and var")
     add("--hostname", metavar="NAME", help="the machine's name")
+    add("--integrity", action="store_true", help="also authenticate each block of the encrypted data partition, which makes writes slower")
     add("--erase", action="store_true", help="destroy the data that the target has")
     return parser
 
 
 def main() -> int:
-    parsers = {"build": build_parser, "disk": disk_parser}
+    parsers = {"build": build_parser, "sign": sign_parser, "disk": disk_parser}
     command, *words = sys.argv[1:] or [""]
     if command not in parsers:
         asked = command in ("-h", "--help")
-        print("usage: stead update build|disk [--help]", file=sys.stdout if asked else sys.stderr)
+        print("usage: stead update build|sign|disk [--help]", file=sys.stdout if asked else sys.stderr)
         return 0 if asked else USAGE_STATUS
     options = vars(parsers[command]().parse_args(words))
 
     def perform() -> int:
         if command == "build":
             build.build(build.Options(**options))
+        elif command == "sign":
+            sign.sign_command(**options)
         else:
             disk.install(disk.Options(**options))
         return 0

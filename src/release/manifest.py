@@ -9,6 +9,7 @@ FORMAT = "stead-release-1"
 ARCHITECTURE = "amd64"
 NAME = re.compile(r"[A-Za-z0-9._+~-]{1,64}")
 MAX_SIZE = 16 << 10  # It has to fit into the end of a boot partition.
+MAX_GENERATION = 2**31 - 1  # The initrd's shell compares generations.
 BOOT_PARTITION_SIZE = 256 << 20
 MAX_BOOT_SIZE = BOOT_PARTITION_SIZE - MAX_SIZE
 
@@ -24,11 +25,13 @@ class Manifest:
     name: str
     root: File
     boot: File
+    generation: int  # It is 0 if the release does not encrypt the data partition.
 
 
 def encode(release: Manifest, image_sha256: str, kernel_sha256: str, events: list[dict[str, str]]) -> bytes:
     members = {"format": FORMAT, "name": release.name, "architecture": ARCHITECTURE, "root": vars(release.root),
-               "boot": vars(release.boot), "image_sha256": image_sha256, "kernel_sha256": kernel_sha256, "events": events}
+               "boot": vars(release.boot), "image_sha256": image_sha256, "kernel_sha256": kernel_sha256, "events": events,
+               **({"generation": release.generation} if release.generation else {})}
     return json.dumps(members, indent=2).encode() + b"\n"
 
 
@@ -52,7 +55,11 @@ def decode(data: bytes) -> Manifest:
         raise Error("release.json has no valid name")
     if members.get("architecture") != ARCHITECTURE:
         raise Error(f"the release is not for {ARCHITECTURE}")
-    release = Manifest(members["name"], decode_file(members.get("root"), "root.img"), decode_file(members.get("boot"), "boot.img"))
+    generation = members.get("generation", 0)
+    if not isinstance(generation, int) or not 0 <= generation <= MAX_GENERATION:
+        raise Error("release.json has no valid generation")
+    release = Manifest(members["name"], decode_file(members.get("root"), "root.img"), decode_file(members.get("boot"), "boot.img"),
+                       generation)
     if release.boot.size > MAX_BOOT_SIZE:
         raise Error("boot.img is larger than a boot partition")
     return release

@@ -173,6 +173,17 @@ def os_release(text: str, name: str) -> str:
     return "\n".join([*lines, "IMAGE_ID=stead", f'IMAGE_VERSION="{name}"', ""])
 
 
+def add_generation(root: Path, generation: int) -> None:
+    """This file makes the initrd encrypt the data partition."""
+    try:
+        usage = run("chroot", root, "/usr/libexec/stead/bin/stead-fleet", "update", "unlock", "--help")
+    except Error:
+        usage = b""
+    if b"update unlock" not in usage:
+        raise Error("--encrypt needs the package stead-fleet in the release, in version 0.4 or later")
+    replace(root, "usr/lib/stead-os/generation").write_text(f"{generation}\n")
+
+
 def finish(root: Path, name: str, public_key: bytes, files: Path | None, ids: Mapping[str, int], epoch: int) -> None:
     """ROOT must have no link in its path."""
     remove_all(root, REMOVED)

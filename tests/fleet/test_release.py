@@ -141,6 +141,7 @@ def keys(tmp_path_factory):
     ("list out", "not an RSA key of 2048 bits"), ("list out --cert cert2", "not a certificate of"), ("list out --key none", "none: No such file"),
     ("list out --name a/b", "--name must be"), ("list full", "is not empty"), ("debs out", "there is no file"),
     ("list out --cmdline panic=0", "cannot have"), ("list out --suite sid", "--suite must be"), ("list", "required: DIR"),
+    ("list out --generation 2", "needs --encrypt"), ("list out --encrypt --generation 0", "a number from 1"),
     ("list out --files state", "disk --files"), ("list out --files secret", "secret/usr/x has a private key"),
 ])
 @pytest.mark.skipif(os.uname().machine != "x86_64", reason="releases are made on amd64")
@@ -201,7 +202,7 @@ def test_data_are_destroyed_only_on_request_and_never_while_in_use(top):
     ({"release/root.img": b"x" * (MIB + 4096)}, "", "root.img does not have the size and checksum"),
     ({"release/release.json": b"[]"}, "", "not in the format"), ({}, "--root-size 1M", "needs --root-size 2M"),
     ({}, "--size 500M", "needs 582M"), ({}, "--size 5", "not a size"), ({}, "--hostname a_b", "--hostname must be"),
-    ({"own/usr/x": b""}, "--files own", "must be in the directories"),
+    ({"own/usr/x": b""}, "--files own", "must be in the directories"), ({}, "--integrity", "built with --encrypt"),
     ({"own/etc/hostname": b"b"}, "--files own --hostname a", "would replace"),
 ])
 def test_a_refusal_leaves_no_image(top, files, flags, reason):

@@ -49,11 +49,11 @@ class Signer:
     def openssl(*words, stdin=b""):
         return subprocess.run(["openssl", *words], input=stdin, capture_output=True, check=True).stdout
 
-    def release(self, name):
+    def release(self, name, **members):
         """Its files by their names."""
         images = {kind: f"{name} {kind}".ljust(70000) for kind in ("root", "boot")}
         manifest = json.dumps({
-            "format": "stead-release-1", "name": name, "architecture": "amd64",
+            "format": "stead-release-1", "name": name, "architecture": "amd64", **members,
             **{kind: {"size": len(text), "sha256": digest(text)} for kind, text in images.items()},
             "image_sha256": digest(f"image {name}"), "kernel_sha256": digest("kernel"),
             "events": [{"sha256": digest(f"section {name}"), "description": ".linux"}]}).encode()

@@ -2,15 +2,12 @@
 import hashlib
 import json
 import os
-import subprocess
 import time
 
 import pytest
 
-from harness.ring import program
+from harness.release_vm import WAIT_S, WEB, Machine
 
-WAIT_S = 1800
-WEB = "http://10.0.0.254"
 HEALTH_CHECK = """[Unit]
 Before=boot-complete.target
 [Service]
@@ -26,66 +23,9 @@ TREES = {
 }
 
 
-class Machine:
-    def __init__(self, top):
-        self.top, self.dir = top, top / "vms"
-        self.seen = 0
-
-    def vms(self, verb, *words):
-        done = subprocess.run([program("stead-demo-vms"), verb, self.dir, *words], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        assert done.returncode == 0, done.stdout
-        return done.stdout.strip()
-
-    def sh(self, script):
-        return self.vms("run", "m", script)
-
-    def release(self, name):
-        """Makes it on first use, and returns its URL."""
-        if not (self.dir / "www" / name).exists():
-            (self.top / name).mkdir()
-            for file, text in TREES[name].items():
-                path = self.top / name / file
-                path.parent.mkdir(parents=True, exist_ok=True)
-                if file.endswith("/"):
-                    path.mkdir()
-                elif text.startswith("->"):
-                    path.symlink_to(text[2:])
-                else:
-                    path.write_text(text)
-                    path.chmod(0o755 if text.startswith("#!") else 0o644)
-            self.vms("release", name, self.top / name)
-        return f"{WEB}/{name}"
-
-    def install(self, name, flags=""):
-        self.sh(f"stead update install {flags} {self.release(name)}")
-
-    def console(self):
-        """What it has printed since the last shutdown that a test asked for."""
-        return (self.dir / "vm/m/console").read_bytes()[self.seen:].decode(errors="replace")
-
-    def wait_for_console(self, text):
-        deadline = time.monotonic() + WAIT_S
-        while text not in self.console():
-            assert time.monotonic() < deadline, self.console()
-            time.sleep(0.5)
-
-    def reboot(self, until=None):
-        """It returns when the console shows UNTIL, or else when the machine has booted."""
-        self.seen = (self.dir / "vm/m/console").stat().st_size
-        if until is None:
-            self.vms("reboot", "m")
-        else:
-            self.sh("(sleep 1; systemctl reboot) &>/dev/null </dev/null &")
-            self.wait_for_console(until)
-
-    def state(self):
-        own = json.loads(self.sh("stead update status --json"))["self"]
-        return own["release"], own["slot"], own["phase"]
-
-
 @pytest.fixture(scope="module")
 def m(tmp_path_factory):
-    machine = Machine(tmp_path_factory.mktemp("trial"))
+    machine = Machine(tmp_path_factory.mktemp("trial"), TREES)
     machine.vms("up", str(os.getpid()))
     try:
         machine.release("1")

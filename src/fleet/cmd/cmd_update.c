@@ -3,7 +3,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/update/updater.h"
 
-#define SUBCOMMANDS "build|disk|install|keep|start|stop|status|daemon"
+#define SUBCOMMANDS "build|sign|disk|install|keep|start|stop|status|daemon|unlock"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -18,19 +18,22 @@ const struct command command_update = {
     "healthy.\n\n"
     "subcommands:\n"
     "  build    make a release from a list of Debian packages\n"
+    "  sign     sign a release that was built without its key\n"
     "  disk     write a release to the disk of a new machine\n"
     "  install  have this machine try a release at its next boot\n"
     "  keep     keep the release that this machine has booted\n"
     "  start    bring a release to one machine of the fleet after the other\n"
     "  stop     stop that roll-out\n"
     "  status   show the releases of this machine and of its fleet\n"
-    "  daemon   the service on each machine\n",
+    "  daemon   the service on each machine\n"
+    "  unlock   the initrd's step that opens an encrypted data partition\n",
     .n_arguments = 1,
     .run = run_unknown,
     .anywhere = true,
 };
 
 const struct command command_update_build = {"update build", .program = "stead-release"};
+const struct command command_update_sign = {"update sign", .program = "stead-release"};
 const struct command command_update_disk = {"update disk", .program = "stead-release"};
 
 struct install_options {
@@ -117,7 +120,7 @@ static int run_keep(struct fleet *f, const void *options, char **args, struct er
     r = kept ? 0 : updater_keep(&u, e);
     if (r == 0)
         printf("The release '%s' is kept%s.\n", u.running.name, kept ? " already" : "");
-    return r;
+    return r ?: updater_secure(&u, e);
 }
 
 const struct command command_update_keep = {

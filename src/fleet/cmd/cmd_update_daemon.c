@@ -11,6 +11,7 @@
 #include "fleet/client/api.h"
 #include "fleet/client/unit.h"
 #include "fleet/cmd/command.h"
+#include "fleet/disk/disk.h"
 #include "fleet/machine/reboots.h"
 #include "fleet/status/report.h"
 #include "fleet/update/rollout_server.h"
@@ -22,7 +23,7 @@
 /* A fetch that has failed is repeated after this time, which doubles up to the limit. */
 #define FETCH_PAUSE_MIN_NS (5 * NS_PER_S)
 #define FETCH_PAUSE_MAX_NS (600 * NS_PER_S)
-/* Each try may wear the firmware's flash memory. */
+/* Each try may wear the flash memory of the firmware or the TPM. */
 #define FIRMWARE_PAUSE_NS (600 * NS_PER_S)
 
 struct retry {
@@ -33,7 +34,7 @@ struct retry {
 struct daemon {
     uint64_t start_ns;
     struct retry sync; /* Its time is UINT64_MAX once the firmware has been brought in line. */
-    struct retry arming;
+    struct retry arming, securing;
     struct {
         char rollout[64];
         uint64_t next_ns, pause_ns;
@@ -64,8 +65,12 @@ static int check_health(struct updater *u, struct err *e)
 {
     const struct update_progress p = updater_progress(u);
     struct fleet *f = u->f;
-    int r = unit_check_booted(f, e) ?: fleet_load(f, e);
+    const char *obstacle;
+    int r = fleet_read_file(f, DISK_OBSTACLE, &obstacle, e);
 
+    if (r != -ENOENT)
+        return r ?: err_say(e, ERR_CONFIG, "%.*s", (int)strcspn(obstacle, "\n"), obstacle);
+    r = unit_check_booted(f, e) ?: fleet_load(f, e);
     /* A release that cuts the machine off from its fleet could never be replaced. */
     if (r == 0 && f->stage == STAGE_MEMBER)
         r = send_progress(f, &p, e) ?: report_check_self(f, e);
@@ -188,9 +193,7 @@ static int follow_rollout(struct daemon *d, struct updater *u, struct err *e)
     if (r == 0 && turn && updater_phase(u) == UPDATE_ARMED &&
         (access(REBOOT_SENTINEL, F_OK) < 0 || access(REBOOT_HOLD_FILE, F_OK) == 0)) {
         log_info("update", "asking locksmithd for the reboot", LOG_STR("release", rollout.release));
-        r = updater_sync(u, e) ?: fleet_remove_file(REBOOT_HOLD_FILE, e)
-                ?: fleet_write_file(f, REBOOT_SENTINEL, "*** System restart required ***\n", 0644,
-                                    NULL, e);
+        r = updater_sync(u, e) ?: updater_request_reboot(u, e);
     }
     if (r < 0) {
         p.reason = text_fmt(&f->a, "%s", e->msg);
@@ -219,6 +222,10 @@ static int run_round(struct daemon *d, struct err *e)
         close(take_fd(&lock));
         return judge_trial(d, &u, e);
     }
+    if (clock_mono_ns(&clock_system) >= d->securing.next_ns)
+        d->securing.next_ns = updater_secure(&u, &d->securing.failure) < 0
+                                  ? clock_mono_ns(&clock_system) + FIRMWARE_PAUSE_NS
+                                  : 0;
     r = fleet_load(&f, e);
     if (r == 0 && f.stage == STAGE_MEMBER)
         r = follow_rollout(d, &u, e);
@@ -226,6 +233,8 @@ static int run_round(struct daemon *d, struct err *e)
         r = updater_disarm(&u, e);
     if (r == 0 && d->sync.next_ns != UINT64_MAX)
         return err_say(e, d->sync.failure.code, "%s", d->sync.failure.msg);
+    if (r == 0 && d->securing.next_ns)
+        return err_say(e, d->securing.failure.code, "%s", d->securing.failure.msg);
     return r;
 }
 

@@ -2,6 +2,7 @@
 #include "cli/text_table.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
+#include "fleet/disk/disk.h"
 #include "fleet/update/updater.h"
 
 struct options {
@@ -39,7 +40,15 @@ static int describe_self(struct fleet *f, struct json **ret, struct err *e)
     *ret = update_progress_json(&f->a, &p);
     json_set_cstr(*ret, "slot", json_cstr(&f->a, slot_names[u.booted]));
     json_set_cstr(*ret, "other_release", json_cstr(&f->a, r == 0 ? other.name : ""));
-    return 0;
+    if (!u.running.generation)
+        return 0;
+    const char *warning = "";
+    r = fleet_read_file(f, DISK_WARNING, &warning, e);
+    json_set_cstr(*ret, "generation", json_i64(&f->a, u.running.generation));
+    json_set_cstr(*ret, "encrypted", json_bool(&f->a, access(DISK_VOLUME, F_OK) == 0));
+    if (r == 0)
+        json_set_cstr(*ret, "warning", json_str(&f->a, slice_trim(slice_str(warning), "\n")));
+    return r == -ENOENT ? 0 : r;
 }
 
 static void print_self(struct arena *a, const struct json *self)
@@ -49,6 +58,11 @@ static void print_self(struct arena *a, const struct json *self)
 
     printf("This machine runs the release '%s' from slot %s. The other slot has %s.\n", p.release,
            text_member(a, self, "slot"), *other ? text_fmt(a, "'%s'", other) : "none");
+    if (json_get_bool(self, "encrypted", false))
+        printf("Its data partition is encrypted, and the release has generation %" PRId64 ".\n",
+               json_get_i64(self, "generation", 0));
+    if (json_get(self, "warning"))
+        printf("Warning: %s\n", text_member(a, self, "warning"));
     if (explanations[p.phase])
         printf("%s%s\n", explanations[p.phase], p.reason);
 }

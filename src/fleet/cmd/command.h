@@ -87,9 +87,11 @@ extern const struct command command_update_daemon;
 extern const struct command command_update_disk;
 extern const struct command command_update_install;
 extern const struct command command_update_keep;
+extern const struct command command_update_sign;
 extern const struct command command_update_start;
 extern const struct command command_update_status;
 extern const struct command command_update_stop;
+extern const struct command command_update_unlock;
 extern const struct command command_upgrade;
 extern const struct command command_webhook;
 

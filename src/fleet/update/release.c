@@ -69,6 +69,9 @@ int release_read(struct arena *a, struct slice text, struct release *ret, struct
     r.architecture = text_member(a, obj, "architecture");
     if (!release_is_name(r.name) || !release_is_name(r.architecture))
         return err_say(e, ERR_MALFORMED, "its name or architecture is missing or damaged");
+    r.generation = json_get(obj, "generation") ? json_get_i64(obj, "generation", -1) : 0;
+    if (r.generation < 0)
+        return err_say(e, ERR_MALFORMED, "its generation is damaged");
     if (!read_images(obj, &r))
         return err_say(e, ERR_MALFORMED, "the size or checksum of an image is missing or damaged");
     if (!release_read_digest(obj, "image_sha256", r.measurements.image) ||

@@ -36,6 +36,7 @@ struct release {
     struct slice text;
     const char *digest; /* The SHA-256 of text in hexadecimal, which identifies the release. */
     const char *name, *architecture;
+    int64_t generation; /* It is 0 if the release does not encrypt the data partition. */
     struct {
         uint64_t size;
         uint8_t sha256[SHA256_BYTES];

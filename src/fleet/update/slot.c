@@ -177,10 +177,24 @@ static bool has_release(struct fleet *f, struct partition *const parts[IMAGES],
     return same;
 }
 
+static int erase(const struct partition *boot, struct err *e)
+{
+    static const uint8_t zeros[RELEASE_MANIFEST_MAX];
+
+    return write_durably(boot, boot->room, slice_of(zeros, sizeof zeros), e)
+               ?: write_durably(boot, 0, slice_of(zeros, RELEASE_BLOCK_BYTES), e);
+}
+
+int slot_erase(struct fleet *f, const char *dir, enum slot slot, struct err *e)
+{
+    cleanup_partition struct partition boot = {.fd = -1};
+
+    return partition_open(f, dir, slot, IMAGE_BOOT, O_RDWR | O_EXCL, &boot, e) ?: erase(&boot, e);
+}
+
 int slot_write(struct fleet *f, const char *dir, enum slot slot,
                const struct release_source *source, const struct release *release, struct err *e)
 {
-    static const uint8_t zeros[RELEASE_MANIFEST_MAX];
     cleanup_partition struct partition root = {.fd = -1}, boot = {.fd = -1};
     struct partition *const parts[IMAGES] = {[IMAGE_ROOT] = &root, [IMAGE_BOOT] = &boot};
     int r = slot_check_room(f, dir, slot, release, e);
@@ -190,8 +204,7 @@ int slot_write(struct fleet *f, const char *dir, enum slot slot,
         r = partition_open(f, dir, slot, i, O_RDWR | O_EXCL, parts[i], e);
     if (r < 0 || has_release(f, parts, release))
         return r;
-    r = write_durably(&boot, boot.room, slice_of(zeros, sizeof zeros), e)
-            ?: write_durably(&boot, 0, slice_of(zeros, RELEASE_BLOCK_BYTES), e);
+    r = erase(&boot, e);
     for (enum release_image i = 0; r == 0 && i < IMAGES; i++)
         r = write_image(f, parts[i], source, release, i, e);
     return r ?: write_durably(&boot, boot.room, release->text, e);

@@ -23,6 +23,8 @@ int slot_read(struct fleet *f, const char *dir, enum slot slot, struct release *
 /* Returns 0, a negated errno, or ERR_LIMIT if an image is too large for its partition. */
 int slot_check_room(struct fleet *f, const char *dir, enum slot slot, const struct release *release,
                     struct err *e);
+/* Empties the slot. Returns 0, ERR_MALFORMED or a negated errno. */
+int slot_erase(struct fleet *f, const char *dir, enum slot slot, struct err *e);
 /* Writes a release, whose manifest the caller has verified, and reads it back. A slot that has it
  * already is only read. After a failure the slot is empty or as it was. Returns 0,
  * ERR_DATA_DAMAGED, or what slot_check_room and release_source_image do. */

@@ -1,11 +1,15 @@
 #include "fleet/update/updater.h"
 
 #include "base/file.h"
+#include "base/gotext.h"
+#include "fleet/disk/disk.h"
+#include "fleet/machine/reboots.h"
 #include "fleet/update/firmware.h"
 #include "fleet/update/release_source.h"
 
 #define FORMAT_VERSION 1
 #define ARMED_FILE     "armed"
+#define CONVERSION_DUE DISK_FILE("conversion-due")
 /* The initrd forces a reboot this long after the trial's time, in case the service cannot. The
  * service counts from its own start, and needs time for an orderly shutdown. */
 #define GUARD_MARGIN_S 300
@@ -50,6 +54,20 @@ static int read_state(struct updater *u, struct err *e)
     return 0;
 }
 
+/* A missing file means 0. */
+static int read_generation(const struct updater *u, const char *dir, int64_t *ret, struct err *e)
+{
+    const char *path = path_in(u, dir, "generation"), *text = "0";
+    const int r = fleet_read_file(u->f, path, &text, e);
+
+    *ret = 0;
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    if (go_parse_int(text_copy(&u->f->a, slice_trim(slice_str(text), "\n")), 10, ret, e) < 0)
+        return err_say(e, ERR_MALFORMED, "%s has no number", path);
+    return 0;
+}
+
 int updater_load(struct fleet *f, const struct updater_paths *paths, struct updater *ret,
                  struct err *e)
 {
@@ -65,7 +83,9 @@ int updater_load(struct fleet *f, const struct updater_paths *paths, struct upda
     if (r == 0 && !parse_slot(slice_trim(slice_str(slot), "\n"), &ret->booted))
         return err_say(e, ERR_MALFORMED, "%s names no slot", path);
     ret->kept = ret->booted;
-    r = r ?: slot_read(f, paths->os_dir, ret->booted, &ret->running, e) ?: read_state(ret, e);
+    r = r ?: slot_read(f, paths->os_dir, ret->booted, &ret->running, e);
+    /* Anybody may have written the slot's manifest, whereas this file is in the verified root. */
+    r = r ?: read_generation(ret, paths->os_dir, &ret->running.generation, e) ?: read_state(ret, e);
     /* It is looked for after the state, as it is made before it. */
     ret->armed_in_this_boot = access(path_in(ret, paths->os_dir, ARMED_FILE), F_OK) == 0;
     return r;
@@ -153,6 +173,71 @@ int updater_fetch_manifest(const struct updater *u, const char *source, struct r
                                    ret, e);
 }
 
+static bool is_encrypted(const struct updater *u)
+{
+    return u->running.generation && (access(DISK_VOLUME, F_OK) == 0 || errno != ENOENT);
+}
+
+static int end_lower_generations(struct updater *u, struct err *e)
+{
+    struct fleet *f = u->f;
+    int r = slot_erase(f, u->paths->os_dir, slot_other(u->booted), e);
+
+    if (r == 0 && is_encrypted(u))
+        r = disk_reseal(f, NULL, e);
+    return r
+               ?: write_file(u, "generation",
+                             text_fmt(&f->a, "%" PRId64 "\n", u->running.generation), e);
+}
+
+/* The initrd converts the partition when it finds the other slot empty. */
+static int request_conversion(struct updater *u, struct err *e)
+{
+    if (u->stored != UPDATE_IDLE || access(DISK_OBSTACLE, F_OK) == 0 ||
+        access(CONVERSION_DUE, F_OK) == 0)
+        return 0;
+    return slot_erase(u->f, u->paths->os_dir, slot_other(u->booted), e)
+               ?: updater_request_reboot(u, e) ?: fleet_write_file(u->f, CONVERSION_DUE, "", 0600, NULL, e);
+}
+
+/* The key is sealed only for the running release, so a staged one has to be staged again. */
+static int finish_recovery(struct updater *u, struct err *e)
+{
+    int r = disk_reseal(u->f, NULL, e);
+
+    if (r == 0 && u->stored == UPDATE_STAGED) {
+        u->rollout = "";
+        r = settle(u, UPDATE_IDLE, e);
+    }
+    return r ?: fleet_remove_file(DISK_RECOVERED, e);
+}
+
+int updater_secure(struct updater *u, struct err *e)
+{
+    int64_t lowest;
+
+    if (!u->running.generation || u->booted != u->kept)
+        return 0;
+    int r = read_generation(u, u->paths->state_dir, &lowest, e);
+    if (r == 0 && lowest < u->running.generation)
+        r = end_lower_generations(u, e);
+    if (r == 0 && !is_encrypted(u))
+        r = request_conversion(u, e);
+    if (r == 0 && access(DISK_RECOVERED, F_OK) == 0)
+        r = finish_recovery(u, e);
+    if (r < 0)
+        (void)fleet_write_file(u->f, DISK_WARNING, text_fmt(&u->f->a, "%s\n", e->msg), 0644, NULL,
+                               &(struct err){0});
+    return r == 0 && is_encrypted(u) ? fleet_remove_file(DISK_WARNING, e) : r;
+}
+
+int updater_request_reboot(const struct updater *u, struct err *e)
+{
+    return fleet_remove_file(REBOOT_HOLD_FILE, e)
+               ?: fleet_write_file(u->f, REBOOT_SENTINEL, "*** System restart required ***\n", 0644,
+                                   NULL, e);
+}
+
 int updater_stage(struct updater *u, const struct release_source *source,
                   const struct release *release, const char *rollout, struct err *e)
 {
@@ -165,9 +250,16 @@ int updater_stage(struct updater *u, const struct release_source *source,
     if (strcmp(release->architecture, u->running.architecture) != 0)
         return err_say(e, ERR_CONFIG, "the release is for %s, and this machine is %s",
                        release->architecture, u->running.architecture);
+    if (release->generation < u->running.generation)
+        return err_say(e, ERR_CONFIG,
+                       "this machine takes only releases that were built with --encrypt and at "
+                       "least --generation %" PRId64,
+                       u->running.generation);
     u->rollout = "";
     int r = slot_check_room(u->f, u->paths->os_dir, other, release, e) ?: settle(u, UPDATE_IDLE, e);
-    r = r ?: slot_write(u->f, u->paths->os_dir, other, source, release, e);
+    r = r ?: updater_secure(u, e) ?: slot_write(u->f, u->paths->os_dir, other, source, release, e);
+    if (r == 0 && is_encrypted(u))
+        r = disk_reseal(u->f, release->measurements.pcr, e);
     u->rollout = rollout;
     return r ?: settle(u, UPDATE_STAGED, e);
 }

@@ -54,7 +54,7 @@ int updater_sync(const struct updater *u, struct err *e);
 int updater_fetch_manifest(const struct updater *u, const char *source, struct release *ret,
                            struct err *e);
 /* Writes such a release to the other slot. Returns ERR_CONFIG if that slot is the kept one, or the
- * release is for another architecture. */
+ * release is for another architecture or of an ended generation. */
 int updater_stage(struct updater *u, const struct release_source *source,
                   const struct release *release, const char *rollout, struct err *e);
 /* Has the next boot try the staged slot, which gets trial_s seconds to become healthy. */
@@ -62,6 +62,12 @@ int updater_arm(struct updater *u, int64_t trial_s, struct err *e);
 int updater_disarm(struct updater *u, struct err *e);
 /* Makes the booted slot the kept one. */
 int updater_keep(struct updater *u, struct err *e);
+/* Does what is due for the data partition once a release that encrypts is kept: it ends the lower
+ * generations, asks for the reboot that converts a plain partition, and seals the key again after a
+ * boot with the recovery key. It is cheap when nothing is due. */
+int updater_secure(struct updater *u, struct err *e);
+/* Asks locksmithd to reboot the machine in its turn. */
+int updater_request_reboot(const struct updater *u, struct err *e);
 /* Prepares the reboot after a trial that has failed. A full disk does not prevent that. */
 int updater_give_up(struct updater *u, const char *reason, struct err *e);
 

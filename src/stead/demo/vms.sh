@@ -29,7 +29,7 @@ TOOLS=(qemu-system-x86_64:qemu-system-x86 swtpm:swtpm swtpm_setup:swtpm-tools fl
     openssl:openssl strip:binutils "$HERE/stead-release:stead-release")
 # The libraries of stead's programs, and what the demo types. The packages of stead would bring the former.
 PACKAGES=(linux-image-cloud-amd64 busybox-static procps iproute2 openssl gpg libuv1 libnghttp2-14 liblmdb0 libprotobuf-c1 libyaml-0-2
-    libc-ares2 libcurl4 libmariadb3 libpq5 libgpgme11 libpng16-16 libqrencode4 libsodium23 libarchive13)
+    libc-ares2 libcurl4 libmariadb3 libpq5 libgpgme11 libpng16-16 libqrencode4 libsodium23 libarchive13 cryptsetup-bin fdisk iptables)
 # These would only make a boot slower.
 MASKED=(getty.target systemd-{resolved,timesyncd,binfmt,pstore,update-utmp,update-utmp-runlevel,network-generator}.service
     systemd-{modules-load,random-seed,user-sessions,remount-fs,tmpfiles-setup-dev}.service
@@ -48,9 +48,10 @@ usage: stead-demo-vms VERB [ARGUMENT]...
   up DIR [PID]            make a key and a network without machines in DIR,
                           which must be new or empty; all is removed when
                           process PID ends (default: the caller)
-  release DIR NAME [TREE] make the release DIR/www/NAME, with the stead that is
+  release DIR NAME [TREE [OPTION]...]
+                          make the release DIR/www/NAME, with the stead that is
                           beside this program and with the files of TREE
-  disk DIR NAME ADDRESS RELEASE
+  disk DIR NAME ADDRESS RELEASE [OPTION]...
                           make a machine at ADDRESS in 10.0.0.0/24
   start DIR NAME          turn it on
   wait DIR NAME [BOOT_ID] wait until it has booted, in another boot than BOOT_ID
@@ -62,9 +63,12 @@ usage: stead-demo-vms VERB [ARGUMENT]...
   reboot DIR NAME         systemctl reboot, and wait until it is back
   poweroff DIR NAME       cut its power; its disk stays
   clear-keys DIR NAME     reset its firmware, which turns Secure Boot off
+  new-tpm DIR NAME        replace its TPM
+  type DIR NAME LINE      type a line on its console
   client DIR COMMAND...   run a command of the host in the machines' network
   down DIR                remove all machines, the network and DIR
 
+The options are those of 'stead update build' and 'stead update disk'.
 STEAD_VMS_CACHE names a directory that keeps Debian's part of the releases from
 run to run. STEAD_VMS_ACCEL=tcg emulates even where there is KVM. The clock of
 an emulated machine runs at a quarter of the true speed.
@@ -197,7 +201,7 @@ verb_release() {
     [ $# = 0 ] || cp -RP --remove-destination "$1/." "$tree/"
     printf '%s\n' "${PACKAGES[@]}" >"$DIR/packages"
     "$HERE/stead-release" build "$DIR/packages" "$DIR/www/$NAME" --name "$NAME" --key "$DIR/company.key" --cert "$DIR/company.pem" \
-        --files "$tree" --cmdline "$CMDLINE" --cache "${STEAD_VMS_CACHE:-$DIR/cache}"
+        --files "$tree" --cmdline "$CMDLINE" --cache "${STEAD_VMS_CACHE:-$DIR/cache}" "${@:2}"
     rm -rf "$tree"
 }
 
@@ -229,7 +233,7 @@ power() {
         -netdev "tap,id=net,ifname=tap$host,script=no,downscript=no" \
         -device "virtio-net-pci,netdev=net,romfile=,mac=02:01:00:00:00:$(printf %02x "$host")" \
         -chardev socket,id=tpm,path=tpm.socket -tpmdev emulator,id=tpm,chardev=tpm -device tpm-crb,tpmdev=tpm \
-        -chardev file,id=console,path=console,append=on -serial chardev:console
+        -chardev stdio,id=console,signal=off -serial chardev:console <>keyboard >>console
 }
 
 is_on() { is_locked "$MACHINE/address"; }
@@ -296,9 +300,10 @@ verb_disk() {
     printf '%s\n' '[Match]' Driver=virtio_net '[Network]' "Address=$1/24" Gateway=$GATEWAY LinkLocalAddressing=no IPv6AcceptRA=no \
         >"$MACHINE/files/etc/systemd/network/10-demo.network"
     "$HERE/stead-release" disk "$DIR/www/$2" "$MACHINE/disk.img" --size 3G --root-size 512M --files "$MACHINE/files" \
-        --hostname "$NAME" &>"$MACHINE/log" || die "$(<"$MACHINE/log")"
-    # With one bank, the firmware hashes the kernel only once.
-    swtpm_setup --tpm2 --tpmstate "$MACHINE/tpm" --pcr-banks sha256 &>"$MACHINE/log" || die "$(<"$MACHINE/log")"
+        --hostname "$NAME" "${@:3}" &>"$MACHINE/log" || die "$(<"$MACHINE/log")"
+    verb_new-tpm
+    mkfifo "$MACHINE/keyboard"
+    : >"$MACHINE/console"
     cp "$DIR/variables.fd" "$MACHINE/"
     echo "$1" >"$MACHINE/address"
 }
@@ -350,6 +355,14 @@ verb_clear-keys() {
     cp $OVMF/OVMF_VARS_4M.fd "$MACHINE/variables.fd"
 }
 
+# With one bank, the firmware hashes the kernel only once.
+verb_new-tpm() {
+    is_off || die "$NAME is on"
+    swtpm_setup --tpm2 --tpmstate "$MACHINE/tpm" --pcr-banks sha256 --overwrite &>"$MACHINE/log" || die "$(<"$MACHINE/log")"
+}
+
+verb_type() { printf '%s\r' "$1" 1<>"$MACHINE/keyboard"; }
+
 # The keeper cleans up, and holds its lock until then. If it was killed, that is done here.
 verb_down() {
     exec 9<"$DIR"
@@ -363,8 +376,8 @@ main() {
     case $verb:$# in
     -h:1 | --help:1) usage && return ;;
     check:1) verb_check; return ;;
-    up:[23] | down:2 | _keep:4 | release:[34] | disk:5 | start:3 | wait:[34] | boot:[35] | run:[45] | reboot:3 | poweroff:3 | _power:3) ;;
-    clear-keys:3) ;;
+    up:[23] | down:2 | _keep:4 | release:[3-9] | disk:[5-9] | start:3 | wait:[34] | boot:[35] | run:[45] | reboot:3 | poweroff:3 | _power:3) ;;
+    clear-keys:3 | new-tpm:3 | type:4) ;;
     *) [[ $verb = client && $# -ge 3 ]] || { usage >&2 && exit 3; } ;;
     esac
     DIR=$(readlink -m "$2")

@@ -1,0 +1,176 @@
+/* stead update unlock: the initrd's step that creates, converts or opens the data partition. */
+#include "cli/ask.h"
+#include "fleet/cmd/command.h"
+#include "fleet/disk/disk.h"
+#include "fleet/trust/prover.h"
+#include "fleet/update/updater.h"
+#include "tpm/counter.h"
+
+#define NEW_HEADER DISK_FILE("header")
+/* Then the process dies and the machine reboots, which ends a trial and cures a passing fault. */
+#define PROMPT_S 300
+#define NO_TPM   "the firmware has found no TPM 2.0"
+
+struct unlock {
+    struct fleet *f;
+    struct tpm *tpm; /* NULL if the machine has none. */
+    struct disk_secret secret;
+};
+
+static void say(const char *text)
+{
+    fprintf(stderr, "stead initrd: %s\n", text);
+}
+
+static int write_line(struct fleet *f, const char *path, const char *text, struct err *e)
+{
+    return fleet_write_file(f, path, text_fmt(&f->a, "%s\n", text), 0644, NULL, e);
+}
+
+/* No data come to depend on a key that the TPM has not given back once. */
+static int seal(struct unlock *u, const char *path, struct err *e)
+{
+    return disk_seal(u->f, u->tpm, path, &u->secret, NULL, e)
+               ?: disk_unseal(u->f, u->tpm, path, &(struct disk_secret){0}, e);
+}
+
+static int make_key(struct unlock *u, struct err *e)
+{
+    crypto_random(&u->secret.key, sizeof u->secret.key);
+    return disk_publish_key(u->f, &u->secret.key, e);
+}
+
+static int create(struct unlock *u, struct err *e)
+{
+    int r = disk_check_boot(u->tpm, e) ?: make_key(u, e);
+
+    if (r < 0)
+        return r;
+    say("making the encrypted data partition");
+    r = disk_create(u->f, &u->secret.key, e) ?: seal(u, DISK_DATA, e);
+    return r ?: disk_erase_first_files(e) ?: disk_bind(u->tpm, &u->secret.key, e);
+}
+
+/* An older release could not read the result, so this waits until the other slot is empty. Returns
+ * -EAGAIN until then. */
+static int begin_conversion(struct unlock *u, struct err *e)
+{
+    uint64_t root_size = 0;
+    unsigned releases = 0;
+
+    for (enum slot slot = 0; slot < SLOTS; slot++) {
+        struct release release = {0};
+        const int r = slot_read(u->f, UPDATER_OS_DIR, slot, &release, e);
+        if (r < 0 && r != ERR_NOT_FOUND)
+            return r;
+        releases += r == 0;
+        root_size = MAX(root_size, release.generation ? release.images[IMAGE_ROOT].size : 0);
+    }
+    int r = disk_check_boot(u->tpm, e) ?: disk_check_room(u->f, root_size, e);
+    if (r < 0 || releases != 1)
+        return r ?: -EAGAIN;
+    u->secret.converting = true;
+    r = make_key(u, e) ?: disk_make_header(u->f, &u->secret.key, NEW_HEADER, e);
+    r = r ?: seal(u, NEW_HEADER, e) ?: disk_attach_header(u->f, NEW_HEADER, e);
+    (void)unlink(NEW_HEADER);
+    return r;
+}
+
+/* obstacle is NULL if the conversion only waits. */
+static int stay_plain(struct unlock *u, const char *obstacle, struct err *e)
+{
+    const char *warning =
+        obstacle ? text_fmt(&u->f->a, "the data partition cannot be encrypted: %s", obstacle)
+                 : "the data partition will be encrypted at the first reboot after this release "
+                   "has been kept";
+    uint8_t value[SHA256_BYTES];
+    int r = disk_measure(u->tpm, NULL, value, e) ?: fleet_remove_file(DISK_RECOVERY_KEY, e);
+
+    say(warning);
+    if (r == 0 && obstacle)
+        r = write_line(u->f, DISK_OBSTACLE, warning, e);
+    return r ?: write_line(u->f, DISK_WARNING, warning, e);
+}
+
+/* The service seals the key again, after the initrd has seen that the release was not ended. */
+static int recover(struct unlock *u, const char *reason, struct err *e)
+{
+    struct disk_key *key = &u->secret.key;
+    const char *warning = text_fmt(&u->f->a, "this boot has needed the recovery key: %s", reason);
+    int r;
+
+    say(text_fmt(&u->f->a, "the data partition stays locked: %s", reason));
+    say("if you do not know why, check the firmware's settings before you type anything");
+    do {
+        (void)alarm(PROMPT_S);
+        cleanup_free char *typed = ask_secret("Recovery key, or Enter to reboot: ");
+        (void)alarm(0);
+        if (!*typed)
+            return err_say(e, ERR_CANCELED, "no recovery key was given");
+        r = disk_key_parse(slice_str(typed), key)
+                ? disk_open(u->f, key, e)
+                : err_say(e, ERR_NOT_TRUSTED, "a recovery key has 32 of the digits 0-9 and a-f");
+        if (r == ERR_NOT_TRUSTED)
+            say(e->msg);
+    } while (r == ERR_NOT_TRUSTED);
+    if (r == 0 && u->tpm)
+        r = disk_check_binding(u->tpm, key, &(bool){false}, e);
+    r = r ?: disk_publish_key(u->f, key, e) ?: write_line(u->f, DISK_RECOVERED, "", e);
+    return r ?: write_line(u->f, DISK_WARNING, warning, e);
+}
+
+static int open_encrypted(struct unlock *u, struct err *e)
+{
+    const struct disk_key *key = &u->secret.key;
+    bool bound = false;
+
+    if (!u->tpm || disk_unseal(u->f, u->tpm, DISK_DATA, &u->secret, e) < 0)
+        return recover(u, text_fmt(&u->f->a, "%s", u->tpm ? e->msg : NO_TPM), e);
+    int r = disk_check_binding(u->tpm, key, &bound, e) ?: disk_publish_key(u->f, key, e);
+    if (r == 0 && u->secret.converting) {
+        say("encrypting the data partition; a power cut does no harm");
+        r = disk_convert(u->f, e);
+        u->secret.converting = false;
+    }
+    r = r ?: disk_open(u->f, key, e);
+    /* The binding comes last, so it shows that no key for a conversion works any longer. */
+    return r < 0 || bound ? r : seal(u, DISK_DATA, e) ?: disk_bind(u->tpm, key, e);
+}
+
+static int unlock(struct unlock *u, struct err *e)
+{
+    uint8_t value[SHA256_BYTES];
+    enum disk_content content;
+    int r = disk_probe(&content, e);
+
+    if (r == 0 && content != DISK_ENCRYPTED)
+        r = u->tpm ? disk_check_binding(u->tpm, NULL, &(bool){false}, e)
+                   : err_say(e, ERR_CONFIG, "this release encrypts the disk, but " NO_TPM);
+    if (r == 0 && content == DISK_PLAIN && (r = begin_conversion(u, e)) < 0)
+        return stay_plain(u, r == -EAGAIN ? NULL : e->msg, e);
+    r = r ?: content == DISK_NEW ? create(u, e) : open_encrypted(u, e);
+    r = r ?: disk_measure(u->tpm, &u->secret.key, value, e);
+    return r ?: write_line(u->f, DISK_VOLUME, text_hex(&u->f->a, slice_of(value, sizeof value)), e);
+}
+
+static int run(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    cleanup_tpm struct tpm *tpm = NULL;
+
+    if (access(DISK_FILE("locked"), F_OK) < 0)
+        return err_say(e, ERR_CONFIG, "only the initrd of a release runs this command");
+    /* A TPM that came back later in this boot would still give its key to anybody. */
+    if (disk_boot_has_tpm() && (tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e) < 0 ||
+                                tpm_reset_count(tpm, &(uint32_t){0}, e) < 0))
+        return err_wrap(e, e->code,
+                        "to boot with the recovery key, disable the failing TPM in the firmware");
+    return unlock(&(struct unlock){f, tpm}, e) ?: fleet_remove_file(DISK_FILE("locked"), e);
+}
+
+const struct command command_update_unlock = {
+    "update unlock",
+    .help = "Opens the encrypted data partition with the TPM, or asks for its recovery key. The "
+            "initrd of a release that was built with --encrypt runs it.\n",
+    .run = run,
+    .anywhere = true,
+};

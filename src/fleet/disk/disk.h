@@ -1,0 +1,95 @@
+/*
+ * disk: the encrypted data partition of a machine that runs a release (docs/formats/release.md).
+ *
+ * Anybody may have written the disk, so nothing on it decides how it is opened. The cipher is
+ * fixed, the volume's key is derived from the recovery key, and the TPM holds a label of the one
+ * volume that the machine may boot with. The LUKS2 header serves rescue systems and the conversion.
+ *
+ * All functions block. They return 0, a negated errno, ERR_CONFIG, or an error of tpm/device.h.
+ */
+#ifndef FLEET_DISK_H
+#define FLEET_DISK_H
+
+#include "fleet/disk/key.h"
+#include "fleet/fleet.h"
+#include "tpm/device.h"
+
+#define DISK_FILE(name)   "/run/stead-os/" name
+#define DISK_DATA         DISK_FILE("data")
+#define DISK_RECOVERY_KEY DISK_FILE("recovery-key")
+#define DISK_VOLUME       DISK_FILE("volume")
+#define DISK_WARNING      DISK_FILE("disk-warning")
+/* This boot needed the recovery key, which has not been sealed again yet. */
+#define DISK_RECOVERED DISK_FILE("recovered")
+/* It has the reason why this machine's plain partition cannot be converted. */
+#define DISK_OBSTACLE DISK_FILE("obstacle")
+
+#define DISK_MIB          ((uint64_t)1024 * 1024)
+#define DISK_HEADER_BYTES (16 * DISK_MIB)
+#define DISK_PCR_VOLUME   14
+
+/* --- volume.c --- */
+
+enum disk_content {
+    DISK_NEW, /* 'stead update disk' has left the machine's first files in slot b. */
+    DISK_PLAIN,
+    DISK_ENCRYPTED, /* Or damaged. Only a key can tell. */
+};
+
+int disk_read(const char *path, uint64_t offset, void *out, size_t n, struct err *e);
+/* The bytes are durable when it returns. */
+int disk_write(const char *path, uint64_t offset, struct slice bytes, struct err *e);
+int disk_probe(enum disk_content *ret, struct err *e);
+/* Writes DISK_RECOVERY_KEY, which the functions below that run cryptsetup need. */
+int disk_publish_key(struct fleet *f, const struct disk_key *key, struct err *e);
+/* Maps the volume as /dev/mapper/stead-data. Returns ERR_NOT_TRUSTED if the key reveals no file
+ * system, and the volume is then closed. */
+int disk_open(struct fleet *f, const struct disk_key *key, struct err *e);
+/* Formats a DISK_NEW partition, gives it the first files, and leaves it open. It stays DISK_NEW
+ * until disk_erase_first_files. */
+int disk_create(struct fleet *f, const struct disk_key *key, struct err *e);
+int disk_erase_first_files(struct err *e);
+
+/* A conversion takes the end of slot b for the header, so the file system neither shrinks nor
+ * moves. This checks that a root image of that many bytes still fits into the slot. */
+int disk_check_room(struct fleet *f, uint64_t root_size, struct err *e);
+/* Writes a header for the DISK_PLAIN partition to a new file. */
+int disk_make_header(struct fleet *f, const struct disk_key *key, const char *path, struct err *e);
+/* Puts that header before the file system. One write of the partition table makes the partition
+ * DISK_ENCRYPTED, though all its data are still plain. */
+int disk_attach_header(struct fleet *f, const char *path, struct err *e);
+/* Encrypts whatever is still plain, also after a power cut. It believes the header. */
+int disk_convert(struct fleet *f, struct err *e);
+
+/* --- seal.c --- */
+
+/* What is sealed. Only while `converting` is set may plain data become part of the volume. */
+struct disk_secret {
+    struct disk_key key;
+    bool converting;
+};
+
+/* Whether the firmware has given this boot a TPM. */
+bool disk_boot_has_tpm(void);
+/* Returns ERR_CONFIG unless the PCRs of this boot prove that a signed release runs. */
+int disk_check_boot(struct tpm *tpm, struct err *e);
+/* Stores the secret in the header at path, sealed for the running release, and for the release with
+ * that value of PCR 11 unless it is NULL. All that was sealed earlier becomes useless. */
+int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
+              const uint8_t *next_release, struct err *e);
+/* It works only before disk_measure. */
+int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_secret *ret,
+                struct err *e);
+/* Extends DISK_PCR_VOLUME for the volume with that key, or for a plain partition with NULL, and
+ * gives the register's value. A tpm of NULL only computes the value. */
+int disk_measure(struct tpm *tpm, const struct disk_key *key, uint8_t ret[SHA256_BYTES],
+                 struct err *e);
+/* Returns ERR_NOT_TRUSTED if the TPM is bound to any volume but the one with that key, which may be
+ * NULL. */
+int disk_check_binding(struct tpm *tpm, const struct disk_key *key, bool *ret_bound, struct err *e);
+/* Binds the TPM to the volume, until it is cleared. */
+int disk_bind(struct tpm *tpm, const struct disk_key *key, struct err *e);
+/* disk_seal and disk_bind for a machine that has booted with its volume. */
+int disk_reseal(struct fleet *f, const uint8_t *next_release, struct err *e);
+
+#endif

@@ -1,0 +1,211 @@
+#include "tpm/seal.h"
+
+#include "fleet/disk/disk.h"
+#include "fleet/trust/prover.h"
+#include "fleet/update/release.h"
+#include "tpm/counter.h"
+
+/* These are "dsk" and "vol" among the NV indexes of the TPM's owner. */
+#define COUNTER_INDEX 0x0164736b
+#define LABEL_INDEX   0x01766f6c
+
+#define PCR_SECURE_BOOT 7
+/* The stub extends 12 and 13 by whatever it adds to a release, so they must be zero, as must 14. */
+#define PCRS_READ   (1U << PCR_SECURE_BOOT | 1U << PCR_KERNEL_IMAGE)
+#define PCRS_ADDED  (1U << 12 | 1U << 13)
+#define PCRS_SEALED (PCRS_READ | PCRS_ADDED | 1U << DISK_PCR_VOLUME)
+
+/* LUKS2 takes no token during a conversion, so the sealed keys lie behind its key slots. The copies
+ * are written in turn, and a power cut spoils at most one. */
+#define SEALED_OFFSET (15 * DISK_MIB)
+#define SEALED_BYTES  4096
+#define SEALED_COPIES 2
+
+#define SECURE_BOOT   DISK_FILE("efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
+#define STUB_MEASURED DISK_FILE("efivars/StubPcrKernelImage-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f")
+
+bool disk_boot_has_tpm(void)
+{
+    return access(STUB_MEASURED, F_OK) == 0 || errno != ENOENT;
+}
+
+int disk_check_boot(struct tpm *tpm, struct err *e)
+{
+    uint8_t variable[5] = {0}; /* Four bytes of attributes come first. */
+    struct tpm_pcrs pcrs;
+    int r = disk_read(SECURE_BOOT, 0, variable, sizeof variable, e);
+
+    if (r == -ENOENT || (r == 0 && variable[4] != 1))
+        return err_say(e, ERR_CONFIG, "Secure Boot is off; enable it in the firmware's settings");
+    r = r ?: tpm_read_pcrs(tpm, PCRS_READ | PCRS_ADDED, &pcrs, e);
+    if (r == 0 && tpm_pcrs_measured(&pcrs) & PCRS_ADDED)
+        return err_say(e, ERR_CONFIG,
+                       "the boot partition or the firmware has added a command line, credentials "
+                       "or extensions to the release");
+    return r ?: tpm_pcrs_check_measured(&pcrs, PCRS_READ, e);
+}
+
+static const char *hex_of(struct fleet *f, const struct tpm_state *state, unsigned pcr)
+{
+    return text_hex(&f->a, slice_of(state->pcrs.value[pcr], SHA256_BYTES));
+}
+
+/* Gives the state in which the running release's initrd unseals. */
+static int read_state(struct tpm *tpm, struct tpm_state *ret, struct err *e)
+{
+    *ret = (struct tpm_state){.counter = COUNTER_INDEX};
+    const int r = disk_check_boot(tpm, e) ?: tpm_read_pcrs(tpm, PCRS_READ, &ret->pcrs, e);
+
+    ret->pcrs.mask = PCRS_SEALED;
+    return r;
+}
+
+static int seal_one(struct fleet *f, struct tpm *tpm, const struct tpm_state *state,
+                    const struct disk_secret *secret, struct json *keys, struct err *e)
+{
+    uint8_t policy[SHA256_BYTES], bytes[TPM_SEAL_KEY_BYTES] = {0};
+    struct tpm_sealed sealed = {0};
+
+    memcpy(bytes, secret->key.bytes, DISK_KEY_BYTES);
+    bytes[DISK_KEY_BYTES] = secret->converting;
+    const int r = tpm_counter_policy_digest(tpm, state, policy, e)
+                      ?: tpm_seal(tpm, policy, bytes, &sealed, e);
+    explicit_bzero(bytes, sizeof bytes);
+    json_set_cstr(keys, hex_of(f, state, PCR_KERNEL_IMAGE),
+                  json_cstr(&f->a, text_base64(&f->a, slice_of(sealed.p, sealed.n))));
+    return r;
+}
+
+int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
+              const uint8_t *next_release, struct err *e)
+{
+    struct json *keys = json_obj(&f->a);
+    char block[SEALED_BYTES] = {0};
+    struct tpm_state state;
+    int r =
+        read_state(tpm, &state, e) ?: tpm_counter_read(tpm, COUNTER_INDEX, &state.counter_max, e);
+
+    /* The new keys work both before and after the increment, and the old ones only before it. */
+    state.counter_max++;
+    r = r ?: seal_one(f, tpm, &state, secret, keys, e);
+    if (r == 0 && next_release) {
+        memcpy(state.pcrs.value[PCR_KERNEL_IMAGE], next_release, SHA256_BYTES);
+        r = seal_one(f, tpm, &state, secret, keys, e);
+    }
+    struct json *all = text_object(&f->a, "pcr7", hex_of(f, &state, PCR_SECURE_BOOT), NULL);
+    json_set_cstr(all, "counter", json_i64(&f->a, (int64_t)state.counter_max));
+    json_set_cstr(all, "keys", keys);
+    const struct slice text = json_text(&f->a, all);
+    assert(text.n < sizeof block);
+    memcpy(block, text.p, text.n);
+    for (uint64_t i = 0; r == 0 && i < SEALED_COPIES; i++)
+        r = disk_write(path, SEALED_OFFSET + i * sizeof block, slice_of(block, sizeof block), e);
+    return r ?: tpm_counter_increment(tpm, COUNTER_INDEX, e);
+}
+
+/* The TPM decides. The other checks only explain its refusal. */
+static int unseal_copy(struct fleet *f, struct tpm *tpm, struct slice text, struct tpm_state *state,
+                       struct disk_secret *ret, struct err *e)
+{
+    uint8_t bytes[TPM_SEAL_KEY_BYTES] = {0};
+    struct tpm_sealed sealed;
+    struct json *all;
+
+    if (json_parse_object(&f->a, text, &all, e) < 0)
+        return err_say(e, ERR_NOT_TRUSTED, "the partition has no sealed key");
+    const struct slice found =
+        text_member_base64(&f->a, json_get(all, "keys"), hex_of(f, state, PCR_KERNEL_IMAGE));
+    if (!found.n || found.n > sizeof sealed.p)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the key is not sealed for this release, which was ended or never "
+                       "installed here");
+    if (!slice_eq_str(json_get_str(all, "pcr7"), hex_of(f, state, PCR_SECURE_BOOT)))
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the firmware's Secure Boot keys have changed, or this is another machine");
+    sealed.n = found.n;
+    memcpy(sealed.p, found.p, found.n);
+    state->counter_max = (uint64_t)json_get_i64(all, "counter", 0);
+    const int r = tpm_unseal(tpm, &sealed, state, bytes, e);
+    memcpy(ret->key.bytes, bytes, DISK_KEY_BYTES);
+    ret->converting = bytes[DISK_KEY_BYTES];
+    explicit_bzero(bytes, sizeof bytes);
+    return r;
+}
+
+int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_secret *ret,
+                struct err *e)
+{
+    char block[SEALED_BYTES];
+    struct tpm_state state;
+    int r = read_state(tpm, &state, e);
+
+    if (r < 0)
+        return r;
+    for (uint64_t i = 0; i < SEALED_COPIES; i++) {
+        r = disk_read(path, SEALED_OFFSET + i * sizeof block, block, sizeof block, e)
+                ?: unseal_copy(f, tpm, slice_of(block, strnlen(block, sizeof block)), &state, ret,
+                               e);
+        if (r == 0)
+            break;
+    }
+    return r;
+}
+
+/* The digest is secret, so no system without the key can give the register this value. */
+int disk_measure(struct tpm *tpm, const struct disk_key *key, uint8_t ret[SHA256_BYTES],
+                 struct err *e)
+{
+    uint8_t digest[SHA256_BYTES];
+
+    if (key)
+        disk_key_derive(key, "pcr", digest, sizeof digest);
+    else
+        sha256(slice_str("plain"), digest);
+    memset(ret, 0, SHA256_BYTES);
+    tpm_pcr_extend(ret, digest);
+    return tpm ? tpm_extend_pcr(tpm, DISK_PCR_VOLUME, digest, e) : 0;
+}
+
+int disk_check_binding(struct tpm *tpm, const struct disk_key *key, bool *ret_bound, struct err *e)
+{
+    uint8_t found[SHA256_BYTES], own[SHA256_BYTES];
+    const int r = tpm_label_read(tpm, LABEL_INDEX, found, e);
+
+    *ret_bound = r == 0;
+    if (r != 0)
+        return r == -ENOENT ? 0 : r;
+    if (key)
+        disk_key_derive(key, "label", own, sizeof own);
+    if (!key || memcmp(found, own, sizeof own) != 0)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "this machine's TPM belongs to another data partition; if you have "
+                       "replaced or reinstalled the disk yourself, clear the TPM in the firmware's "
+                       "settings, after which only its recovery key opens the former partition");
+    return 0;
+}
+
+int disk_bind(struct tpm *tpm, const struct disk_key *key, struct err *e)
+{
+    uint8_t label[SHA256_BYTES];
+    bool bound;
+    const int r = disk_check_binding(tpm, key, &bound, e);
+
+    disk_key_derive(key, "label", label, sizeof label);
+    return r < 0 || bound ? r : tpm_label_define(tpm, LABEL_INDEX, label, e);
+}
+
+int disk_reseal(struct fleet *f, const uint8_t *next_release, struct err *e)
+{
+    cleanup_tpm struct tpm *tpm = NULL;
+    struct disk_secret secret = {0};
+    char text[DISK_KEY_CHARS];
+    int r = disk_read(DISK_RECOVERY_KEY, 0, text, sizeof text, e);
+
+    if (r == 0 && !disk_key_parse(slice_of(text, sizeof text), &secret.key))
+        r = err_say(e, ERR_CONFIG, DISK_RECOVERY_KEY " is damaged");
+    r = r ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
+    r = r ?: disk_bind(tpm, &secret.key, e) ?: disk_seal(f, tpm, DISK_DATA, &secret, next_release, e);
+    explicit_bzero(text, sizeof text);
+    explicit_bzero(&secret, sizeof secret);
+    return r < 0 ? err_wrap(e, r, "the data partition's key cannot be sealed") : 0;
+}

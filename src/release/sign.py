@@ -1,0 +1,107 @@
+"""stead update sign: the one step that needs the private key. It needs neither root nor a network."""
+import getpass
+import json
+import os
+import re
+import sys
+import tempfile
+from dataclasses import dataclass
+from pathlib import Path
+
+import manifest
+import pe
+from shell import MIB, Error, require, round_up, run, sha256_of
+
+TOOLS = {"openssl": "openssl", "osslsigncode": "osslsigncode", "mkfs.fat": "dosfstools", "mcopy": "mtools"}
+# Until it is signed, a release has these files in place of boot.img and release.json, so nothing can install it.
+UKI, NOTES = "unsigned.efi", "unsigned.json"
+
+
+@dataclass
+class Notes:
+    """What the build leaves for the signing."""
+    name: str
+    generation: int
+    epoch: int
+    stub_version: int
+    certificate: str
+    root_sha256: str
+    uki_sha256: str
+
+
+def public_key(cert: Path, key: Path | None) -> bytes:
+    """Firmware is only sure to know RSA with 2048 bits."""
+    if key and b"ENCRYPTED" in key.read_bytes():
+        raise Error(f"{key} has a passphrase; build without --key, and then use 'stead update sign'")
+    if b"-----BEGIN CERTIFICATE-----" not in cert.read_bytes():
+        raise Error(f"{cert} is not a certificate in PEM")
+    public = run("openssl", "x509", "-in", cert, "-noout", "-pubkey")
+    if key and run("openssl", "pkey", "-in", key, "-pubout") != public:
+        raise Error(f"{cert} is not a certificate of {key}")
+    if not re.search(rb"\(2048 bit\)\s+Modulus", run("openssl", "pkey", "-pubin", "-noout", "-text", stdin=public)):
+        raise Error(f"{key or f'the key of {cert}'} is not an RSA key of 2048 bits")
+    return public
+
+
+def read_notes(directory: Path) -> Notes:
+    if not (directory / NOTES).exists():
+        signed = (directory / "release.json.sig").exists()
+        raise Error(f"{directory} is signed already" if signed else f"{directory} was not made by 'stead update build'")
+    try:
+        notes = Notes(**json.loads((directory / NOTES).read_bytes()))
+    except (ValueError, TypeError):
+        raise Error(f"{directory / NOTES} is damaged") from None
+    if any(type(getattr(notes, name)) is not kind for name, kind in Notes.__annotations__.items()) or not manifest.NAME.fullmatch(notes.name):
+        raise Error(f"{directory / NOTES} is damaged")
+    for name, digest in ("root.img", notes.root_sha256), (UKI, notes.uki_sha256):
+        if sha256_of(directory / name) != digest:
+            raise Error(f"{directory / name} has changed since the build")
+    return notes
+
+
+def make_boot_image(uki: Path, image: Path, epoch: int) -> None:
+    size = round_up(uki.stat().st_size * 101 // 100 + MIB // 4, MIB)
+    if size > manifest.MAX_BOOT_SIZE:
+        raise Error("the kernel and the initrd are larger than a boot partition")
+    variables = {"SOURCE_DATE_EPOCH": str(epoch), "MTOOLS_SKIP_CHECK": "1"}
+    image.unlink(missing_ok=True)
+    run("mkfs.fat", "--invariant", "-C", image, size // 1024)
+    run("mmd", "-i", image, "::EFI", "::EFI/BOOT", env=variables)
+    run("mcopy", "-i", image, uki, "::EFI/BOOT/BOOTX64.EFI", env=variables)
+
+
+def sign(directory: Path, notes: Notes, key: Path) -> None:
+    """It can be repeated after an interruption."""
+    boot, described = directory / "boot.img", directory / "release.json"
+    with tempfile.TemporaryDirectory(prefix="stead-sign-") as work:
+        cert, uki = Path(work, "cert"), Path(work, "BOOTX64.EFI")
+        cert.write_text(notes.certificate)
+        if run("openssl", "pkey", "-in", key, "-pubout") != public_key(cert, None):
+            raise Error("the key does not belong to the certificate with which the release was built")
+        run("osslsigncode", "sign", "-h", "sha256", "-time", notes.epoch, "-key", key, "-certs", cert, "-in", directory / UKI, "-out", uki)
+        make_boot_image(uki, boot, notes.epoch)
+        image = pe.Image(uki.read_bytes())
+    kernel = pe.Image(image.loaded(image.sections[-1]))
+    release = manifest.Manifest(notes.name, manifest.File((directory / "root.img").stat().st_size, notes.root_sha256),
+                                manifest.File(boot.stat().st_size, sha256_of(boot)), notes.generation)
+    described.write_bytes(manifest.encode(release, image.authenticode(), kernel.authenticode(), image.events(notes.stub_version)))
+    run("openssl", "dgst", "-sha256", "-sign", key, "-out", directory / "release.json.sig", described)
+    run("sync", *directory.iterdir(), directory)
+    for name in NOTES, UKI:
+        (directory / name).unlink()
+
+
+def sign_command(directory: Path, key: Path) -> None:
+    require(TOOLS)
+    notes, digest = read_notes(directory), sha256_of(directory / NOTES)
+    secret = key.read_bytes()
+    if b"ENCRYPTED" in secret:
+        passphrase = getpass.getpass(f"Passphrase of {key}: ") if sys.stdin.isatty() else sys.stdin.readline().rstrip("\r\n")
+        try:
+            secret = run("openssl", "pkey", "-in", key, "-passin", "stdin", stdin=f"{passphrase}\n".encode())
+        except Error:
+            raise Error(f"the passphrase does not open {key}") from None
+    with open(os.memfd_create("key"), "wb", buffering=0) as memory:
+        memory.write(secret)
+        sign(directory.absolute(), notes, Path(f"/proc/{os.getpid()}/fd/{memory.fileno()}"))
+    print(f"The release {notes.name} is signed. Its build had the digest {digest}.")

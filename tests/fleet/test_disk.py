@@ -1,0 +1,239 @@
+"""The encrypted data partition, on a loop device with swtpm, cryptsetup and sfdisk. tests/os/test_encryption.py boots it."""
+import hashlib
+import json
+import os
+import shutil
+import subprocess
+import uuid
+
+import pytest
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+
+from harness.releases import Signer, store
+from harness.ring import program
+from harness.swtpm import Swtpm
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0 or not os.path.exists("/dev/loop-control"), reason="it needs loop devices")]
+MIB = 1 << 20
+PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+PARTITIONS = ("boot-a", "root-a", "boot-b", "root-b", "data")
+SECRET = b"the orders of the shop " * 50000
+# A container's kernel may lack the device mapper. This stands in for it, and decrypts only the first block.
+DMSETUP = """#!/usr/bin/python3
+import sys
+from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+if sys.argv[1] == "create":
+    _, _, _, _, key, _, device, offset, *_ = input().split()
+    with open(device, "rb") as disk, open("/run/stead-os/data-open", "wb") as out:
+        disk.seek(int(offset) * 512)
+        out.write(Cipher(algorithms.AES(bytes.fromhex(key)), modes.XTS(bytes(16))).decryptor().update(disk.read(4096)))
+"""
+INSIDE = """mount -t tmpfs none tmp; mkdir -p tmp/stead; ln -s "$0" tmp/stead/tpm; mount -t overlay -o lowerdir=tmp:/etc none /etc
+mount --bind run /run; mount --bind lib /var/lib; exec "$@" """
+
+
+def tool(*words, **how):
+    return subprocess.run(words, check=True, capture_output=True, env={"PATH": PATH}, **how).stdout
+
+
+class Machine:
+    """It is installed with the release 0, which does not encrypt. A release's name begins with its generation."""
+
+    def __init__(self, top, tpm, signer):
+        self.top, self.tpm, self.signer, self.os = top, tpm, signer, top / "run/stead-os"
+        store(top / "own/srv", {"orders": SECRET})
+        store(top / "bin", {"dmsetup": DMSETUP.encode()})
+        (top / "bin/dmsetup").chmod(0o755)
+        for name in "tmp", "lib", "run":
+            (top / name).mkdir()
+        tool(program("stead-release"), "disk", self.release("0"), top / "disk", "--size=618M", "--root-size=20M", "--files", top / "own")
+        self.loop = tool("losetup", "--find", "--show", "--partscan", top / "disk").decode().strip()
+
+    def release(self, name):
+        store(self.top / name, self.signer.release(name, generation=int(name[0])))
+        return self.top / name
+
+    def run(self, *words, typed="", prefix=()):
+        return subprocess.run(["unshare", "--mount", "sh", "-ec", INSIDE, self.tpm.path, *prefix, program("stead-fleet"), "update", *words],
+                              cwd=self.top, input=typed, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              env={**os.environ, "PATH": f"{self.top}/bin:{PATH}"})
+
+    def update(self, *words):
+        done = self.run(*words)
+        assert done.returncode == 0, done.stdout
+        return done.stdout
+
+    def power_on(self, name, slot, firmware="company", tpm=True):
+        """What the firmware, the stub and the initrd's script do."""
+        self.tpm.power_cycle(orderly=False)
+        self.tpm.measure(7, firmware.encode())
+        self.tpm.measure(11, f"section {name}".encode())
+        tool("partx", "--update", self.loop)
+        shutil.rmtree(self.top / "run")
+        (self.top / "run/systemd/system").mkdir(parents=True)
+        store(self.os, {"slot": slot.encode(), "locked": b"", "generation": name[0].encode(), "key.pem": self.signer.public,
+                        **{f"boot-{slot}.partition": f"{n} 2048 512 {uuid.UUID(int=n)}\n".encode() for slot, n in (("a", 1), ("b", 3))}})
+        store(self.os / "efivars", {"SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c": bytes([6, 0, 0, 0, firmware != "off"]),
+                                    **({"StubPcrKernelImage-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f": b""} if tpm else {})})
+        for link, device in {"disk": self.loop, **{link: f"{self.loop}p{n}" for n, link in enumerate(PARTITIONS, 1)}}.items():
+            (self.os / link).symlink_to(device)
+
+    def boot(self, name, slot, typed="", **hardware):
+        """Returns the state of the partition, and leaves what was printed in self.console."""
+        self.power_on(name, slot, **hardware)
+        done = self.run("unlock", typed=typed)
+        self.console = done.stdout
+        return "locked" if done.returncode else "open" if (self.os / "volume").exists() else "plain"
+
+    def header(self, new=None):
+        with open(self.os / "data", "r+b") as data:
+            return data.write(new) if new else data.read(16 * MIB)
+
+    def key(self):
+        return (self.os / "recovery-key").read_text()
+
+    def decrypted(self):
+        """The file system, by the volume key that cryptsetup gives for the recovery key."""
+        dump = tool("cryptsetup", "luksDump", "-q", "--dump-volume-key", "--key-file=-", self.os / "data", input=self.key().strip().encode())
+        aes, data = algorithms.AES(bytes.fromhex(dump.decode().split("MK dump:")[1])), (self.os / "data").read_bytes()[16 * MIB:]
+        return b"".join(Cipher(aes, modes.XTS((at // 512).to_bytes(16, "little"))).decryptor().update(data[at:at + 4096])
+                        for at in range(0, len(data), 4096))
+
+
+@pytest.fixture(scope="module")
+def signer(tmp_path_factory):
+    return Signer(tmp_path_factory.mktemp("key"))
+
+
+@pytest.fixture
+def armed(tmp_path, signer):
+    with Swtpm().start() as tpm:
+        m = Machine(tmp_path, tpm, signer)
+        try:
+            m.power_on("0", "a")
+            m.plain = (m.os / "data").read_bytes()
+            m.update("install", m.release("1"))
+            yield m
+        finally:
+            tool("losetup", "--detach", m.loop)
+            (tmp_path / "disk").unlink()
+
+
+@pytest.fixture
+def kept(armed):
+    assert armed.boot("1", "b") == "plain", armed.console
+    armed.update("keep")
+    return armed
+
+
+@pytest.fixture
+def m(kept):
+    assert kept.boot("1", "b") == "open", kept.console
+    return kept
+
+
+def test_a_trial_can_fall_back_and_the_boot_after_it_converts(armed):
+    m = armed
+    assert m.boot("1", "b", firmware="off") == "plain" and "Secure Boot is off" in (m.os / "obstacle").read_text()
+    assert m.boot("1", "b", tpm=False) == "locked" and "no TPM" in m.console
+    assert m.boot("1", "b") == "plain" and "will be encrypted" in m.update("status")
+    assert m.tpm.pcr(14) == hashlib.sha256(bytes(32) + hashlib.sha256(b"plain").digest()).digest()
+    m.update("keep")
+    assert (m.top / "run/reboot-required").exists() and (m.os / "data").read_bytes() == m.plain
+    assert m.boot("1", "b") == "open", m.console
+    assert m.decrypted() == m.plain and SECRET[:40] not in (m.os / "data").read_bytes()
+    volume, key = (m.os / "volume").read_text(), m.key()
+    assert m.boot("1", "b") == "open" and (m.tpm.pcr(14).hex() + "\n", m.key()) == (volume, key)
+    assert json.loads(m.update("status", "--json"))["self"]["encrypted"] is True
+    # The running system cannot unseal.
+    assert "only the initrd" in m.run("unlock").stdout
+    (m.os / "locked").touch()
+    assert "not in the state that the key is bound to" in m.run("unlock").stdout
+
+
+@pytest.mark.parametrize("call", ["wait4", "fsync"])
+def test_a_conversion_goes_on_after_being_killed_at_each_step(kept, call):
+    """Each boot gets one step further. With fsync, the steps are those of cryptsetup and sfdisk."""
+    m = kept
+    for step in range(1, 30):
+        m.power_on("1", "b")
+        m.run("unlock", prefix=("env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-f", "-o/dev/null", f"-etrace={call}",
+                                f"-einject={call}:signal=KILL:when={step}"))
+        if (m.os / "volume").exists():
+            break
+    assert step > 4 and m.boot("1", "b") == "open", m.console
+    assert m.decrypted() == m.plain
+
+
+def test_only_an_installed_release_under_the_same_firmware_gets_the_key(m):
+    assert m.boot("1.1", "a") == "locked" and "never installed here" in m.console
+    assert m.boot("1", "b", firmware="another") == "locked" and "Secure Boot keys have changed" in m.console
+    assert m.boot("1", "b", firmware="off") == "locked" and "Secure Boot is off" in m.console
+    m.power_on("1", "b")
+    m.tpm.measure(12, b"init=/bin/sh")
+    assert "has added a command line" in m.run("unlock").stdout
+    # The TPM decides, whatever the disk says of the key.
+    header, sealed_for = m.header(), m.tpm.pcr(11).hex()
+    m.power_on("1.1", "a")
+    m.header(header.replace(sealed_for.encode(), m.tpm.pcr(11).hex().encode()))
+    assert "not in the state that the key is bound to" in m.run("unlock").stdout
+
+
+def test_a_higher_generation_ends_the_lower_ones_even_with_their_header(m):
+    assert "at least --generation 1" in m.run("install", m.release("0")).stdout
+    m.update("install", m.release("1.1"))
+    assert m.boot("1.1", "a") == "open"
+    m.update("keep")
+    assert (m.boot("1", "b"), m.boot("1.1", "a")) == ("open", "open")
+    m.update("install", m.release("2"))
+    old = m.header()
+    assert (m.boot("1", "b"), m.boot("1.1", "a"), m.boot("2", "b")) == ("locked", "open", "open")
+    m.update("keep")
+    assert "The other slot has none" in m.update("status") and "--generation 2" in m.run("install", m.release("1.1")).stdout
+    assert (m.boot("2", "b"), m.boot("1.1", "a")) == ("open", "locked")
+    m.header(old)
+    assert m.boot("1.1", "a") == "locked" and "counter has revoked" in m.console
+    m.tpm.tool("nvundefine", "0x0164736b")
+    m.tpm.tool("nvdefine", "0x0164736b", "--size=8", "--attributes=0x02060016")
+    m.tpm.tool("nvincrement", "0x0164736b")
+    assert m.boot("1.1", "a") == "locked" and "counter has revoked" in m.console
+
+
+def test_the_recovery_key_survives_a_missing_and_a_new_tpm(m):
+    key, volume = m.key(), (m.os / "volume").read_text().strip()
+    assert m.boot("1", "b", typed=key, tpm=False) == "open" and "no TPM" in m.update("status")
+    m.tpm.clear()
+    assert m.boot("1", "b") == "locked" and "another TPM" in m.console
+    assert m.boot("1", "b", typed=f"123\n{'0' * 32}\n {key.strip().upper().replace('-', ' ')}\r\n") == "open"
+    assert "32 of the digits" in m.console and "reveals no file system" in m.console and key[:9] not in m.console.lower()
+    m.update("keep")
+    assert "Warning" not in m.update("status")
+    assert m.boot("1", "b") == "open" and m.tpm.pcr(14).hex() == volume
+
+
+def test_a_recovery_without_secure_boot_seals_nothing(m):
+    assert m.boot("1", "b", typed=m.key(), firmware="off") == "open"
+    assert m.run("keep").returncode == 1 and "cannot be sealed: Secure Boot is off" in m.update("status")
+    assert m.boot("1", "b") == "open"
+
+
+def test_a_plain_or_another_partition_is_refused(m):
+    key, header = m.key(), m.header()
+    m.header(m.plain[:MIB])
+    assert m.boot("1", "b") == "locked" and "belongs to another data partition" in m.console
+    m.header(header)
+    m.tpm.clear()
+    (m.top / "label").write_bytes(b"x" * 32)
+    m.tpm.tool("nvdefine", "0x01766f6c", "--size=1", "--attributes=ownerread|ownerwrite", "--policy", m.top / "label")
+    assert m.boot("1", "b", typed=key) == "locked" and "belongs to another data partition" in m.console
+
+
+def test_a_damaged_header_and_a_lockout_do_not_stop_a_boot(m):
+    m.header(bytes(15 * MIB + 4096))
+    m.tpm.lock_out()
+    assert m.boot("1", "b") == "open", m.console
+    m.update("install", m.release("1.1"))
+    m.power_on("1", "b")
+    m.tpm.kill()
+    assert "disable the failing TPM" in m.run("unlock").stdout
+    m.tpm.start()
