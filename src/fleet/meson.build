@@ -162,7 +162,7 @@ lib_fleet = static_library('fleet_core', kube_objects,
   'update/slot.c',
   'update/updater.c',
   include_directories: inc, dependencies: fleet_deps)
-dep_fleet = declare_dependency(link_with: [lib_fleet, lib_kms_pb, lib_runner, lib_web], dependencies: fleet_deps)
+dep_fleet = declare_dependency(link_with: [lib_fleet, lib_auditlog, lib_kms_pb, lib_runner, lib_web], dependencies: fleet_deps)
 fleet_sources = files(
   'agent/agent.c',
   'agent/agent_attest.c',

@@ -163,7 +163,7 @@ def test_a_touched_line_is_named(log):
     good = log.lines
     changed = good[:3] + [good[3].replace(b"example.com", b"example.org")] + good[4:]
     first, last = json.loads(good[0]), json.loads(good[5])
-    other = {"time": first["time"], "nonce": "x", "counter": 9, "boot": 9, "pcr": first["pcr"], "quote": last["certification"],
+    other = {"time": first["time"], "nonce": "x", "counter": 9, "boot": 9, "pcrs": "B" + last["pcrs"][1:], "pcr": first["pcr"], "quote": last["certification"],
              "certification": first["certification"], "quoteSignature": first["quoteSignature"]}
     for lines, message in [(changed, "line 4 was changed"),
                            (good[:3] + good[4:], "line 4 was written as line 5"),

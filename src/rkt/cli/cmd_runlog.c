@@ -6,9 +6,9 @@
 #include "rkt/cli/cli.h"
 #include "rkt/cli/table.h"
 #include "rkt/fetch/config.h"
-#include "rkt/runlog/anchor.h"
+#include "auditlog/anchor.h"
 #include "rkt/runlog/start.h"
-#include "rkt/runlog/verify.h"
+#include "auditlog/verify.h"
 #include "tpm/ak.h"
 
 #define LOG_BYTES_MAX ((size_t)4 << 30) /* It is verified in memory. This is 7 million starts. */

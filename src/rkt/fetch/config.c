@@ -2,6 +2,7 @@
 
 #include <dirent.h>
 
+#include "auditlog/entry.h"
 #include "base/base64.h"
 #include "base/file.h"
 #include "base/utf8.h"
@@ -10,7 +11,6 @@
 
 #define CONFIG_MEMORY_MAX ((size_t)64 << 20)
 #define DATA_DEFAULT      "/var/lib/rkt"
-#define LOG_DEFAULT       "/var/lib/rkt-log/log.jsonl"
 #define MACHINE_CONFIG    "/etc/rkt"
 
 static const struct {
@@ -111,7 +111,7 @@ int config_load(const struct rkt *r, unsigned parts, struct config *ret, struct 
                  {r->local_config, parts},
                  {r->user_config, parts}};
 
-    *ret = (struct config){.log_file = {LOG_DEFAULT, .origin = ARRAY_LEN(roots)},
+    *ret = (struct config){.log_file = {RUNLOG_FILE, .origin = ARRAY_LEN(roots)},
                            .log_tpm = {TPM_DEVICE_DEFAULT, .origin = ARRAY_LEN(roots)},
                            .log_timeout_ms = TPM_TIMEOUT_MS};
     arena_init(&ret->arena, CONFIG_MEMORY_MAX);

@@ -1,4 +1,4 @@
-#include "rkt/runlog/verify.h"
+#include "auditlog/verify.h"
 
 /* No log is anchored by a key that has signed nothing, and every start fits into a line again. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

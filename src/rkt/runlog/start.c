@@ -5,7 +5,7 @@
 #include "base/file.h"
 #include "base/hex.h"
 #include "rkt/fetch/config.h"
-#include "rkt/runlog/tail.h"
+#include "auditlog/tail.h"
 #include "tpm/counter.h"
 
 #define MANIFEST_MEMORY_MAX ((size_t)64 * MANIFEST_MAX) /* for its tree of JSON values */

@@ -8,7 +8,7 @@
 #define RKT_RUNLOG_START_H
 
 #include "rkt/pod/pod.h"
-#include "rkt/runlog/entry.h"
+#include "auditlog/entry.h"
 
 /* Logs one app of the pod, or all if app is NULL, as the configuration says. The caller holds a
  * lock under which the pod's manifest cannot change. It blocks on the disk and the TPM.

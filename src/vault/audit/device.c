@@ -59,8 +59,11 @@ int device_wants_chain(const struct json *options, bool *ret)
 
 static int chain_option(struct device *d, const struct json *options, struct err *e)
 {
-    int r = bool_option(options, "chain", false, &d->chain, e);
+    int r = bool_option(options, "chain", false, &d->chain, e)
+                ?: bool_option(options, "chain_per_node", false, &d->chain_per_node, e);
 
+    if (r == 0 && d->chain_per_node && !d->chain)
+        return err_set(e, ERR_CONFIG, "chain_per_node=true needs chain=true");
     if (r == 0 && d->chain && !d->kind->can_chain)
         return err_set(e, ERR_CONFIG, "chain=true needs a device of type file");
     if (r == 0 && d->chain && d->jsonx)
@@ -234,6 +237,9 @@ int device_continue(struct device *d, struct slice last, struct err *e)
     struct chain_head head;
 
     d->head_known = true;
+    /* A device that was enabled anew has another key, but copies of the file have to go on. */
+    if (d->chain_per_node && chain_line_head(last, &d->head) == 0)
+        return 0;
     if (chain_line_good(last, key)) {
         chain_line_head(last, &head);
         if (head.seq >= d->head.seq)

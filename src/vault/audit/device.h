@@ -10,7 +10,7 @@
 #include <pthread.h>
 
 #include "base/clock.h"
-#include "vault/audit/chain.h"
+#include "auditlog/chain.h"
 #include "vault/audit/entry.h"
 
 #define DEVICE_SALT_MAX 64 /* Ours have AUDIT_SALT_BYTES, and those imported from Vault 36. */
@@ -50,7 +50,8 @@ struct device {
     char uuid[37]; /* of the record in the store */
     char *prefix;  /* before each line */
     bool jsonx, chain;
-    bool auxiliary; /* It neither lets a request pass nor makes one fail. */
+    bool chain_per_node; /* Each node continues its own file, and no head is stored. */
+    bool auxiliary;      /* It neither lets a request pass nor makes one fail. */
     struct audit_format format;
     uint8_t salt[DEVICE_SALT_MAX];
     uint8_t chain_key[CHAIN_KEY_BYTES];

@@ -159,21 +159,32 @@ static bool last_line(struct slice tail, off_t from, struct slice *ret, off_t *r
     return before || from == 0;
 }
 
-static int read_tail(struct file *f, off_t size, struct buf *tail, struct slice *ret_line,
-                     off_t *ret_end)
+static int read_tail(int fd, off_t size, struct buf *tail, struct slice *ret_line, off_t *ret_end)
 {
     for (size_t n = TAIL_FIRST;; n *= 2) {
         off_t from = size > (off_t)n ? size - (off_t)n : 0;
         buf_clear(tail);
         int r = buf_reserve(tail, (size_t)(size - from));
         if (r == 0)
-            r = read_at(f->fd, tail->p, (size_t)(size - from), from);
+            r = read_at(fd, tail->p, (size_t)(size - from), from);
         if (r < 0)
             return r;
         tail->n = (size_t)(size - from);
         if (last_line(buf_slice(tail), from, ret_line, ret_end))
             return 0;
     }
+}
+
+/* A crash or a full disk can leave the file empty after a rotation. */
+static int read_rotated_tail(const struct file *f, struct buf *tail, struct slice *ret_line)
+{
+    cleanup_free char *name = xasprintf("%s.1", f->name);
+    cleanup_close int fd = open(name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    off_t size = fd < 0 ? -1 : lseek(fd, 0, SEEK_END);
+
+    if (size <= 0)
+        return size == 0 || errno == ENOENT ? 0 : -errno;
+    return read_tail(fd, size, tail, ret_line, &size);
 }
 
 static int take_up_chain(struct file *f, off_t size, struct err *e)
@@ -185,9 +196,11 @@ static int take_up_chain(struct file *f, off_t size, struct err *e)
 
     buf_init(&tail, 2ull * CHAIN_LINE_MAX);
     if (f->regular && size)
-        r = read_tail(f, size, &tail, &line, &end);
+        r = read_tail(f->fd, size, &tail, &line, &end);
     if (r == 0 && f->regular)
         r = cut_after(f->fd, end, size);
+    if (r == 0 && !line.n && f->d.chain_per_node && !f->d.head_known)
+        r = read_rotated_tail(f, &tail, &line);
     if (r < 0)
         return err_set(e, r, "read the end of \"%s\"", f->name);
     return f->d.head_known ? 0 : device_continue(&f->d, line, e);

@@ -1,5 +1,5 @@
 /* The audit log as a forger may have left it: any bytes give a report, and the report is sound. */
-#include "vault/audit/chain.h"
+#include "auditlog/chain.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

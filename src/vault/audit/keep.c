@@ -58,7 +58,7 @@ static int store_head(struct request *rq, void *ctx)
 static bool claim(struct device *d, uint64_t moved_by, struct kept_head *ret)
 {
     pthread_mutex_lock(&d->mutex);
-    bool due = d->chain && d->head.seq - d->stored_seq >= moved_by;
+    bool due = d->chain && !d->chain_per_node && d->head.seq - d->stored_seq >= moved_by;
     if (due) {
         d->stored_seq = d->head.seq;
         *ret = (struct kept_head){slice_str(d->uuid), d->head};

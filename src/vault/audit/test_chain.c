@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "vault/audit/chain.h"
+#include "auditlog/chain.h"
 
 #define LINES 6
 

@@ -659,11 +659,29 @@ static void rotation_by_size_keeps_the_newest_files(void **state)
     device_free(d);
 }
 
+static void chain_of_a_node_goes_on_without_a_stored_head(void **state)
+{
+    struct chain_report report = {0};
+
+    for (int i = 0; i < 3; i++) {
+        struct device *d =
+            file_device(at("log"), ",\"chain\":\"true\",\"chain_per_node\":\"true\"");
+        assert_int_equal(put(d, "{\"a\":1}"), 0);
+        device_free(d);
+        if (i == 1)
+            assert_int_equal(rename(at("log"), at("log.1")), 0);
+    }
+    assert_int_equal(verify(at("log.1"), &report), 0);
+    assert_int_equal(verify(at("log"), &report), 0);
+    assert_int_equal(report.head.seq, 3);
+}
+
 int main(void)
 {
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(options_are_checked),
+        T(chain_of_a_node_goes_on_without_a_stored_head),
         T(syslog_that_hangs_costs_one_entry_its_time),
         T(fifo_that_nobody_reads_costs_one_entry_its_time),
         T(standard_output_that_nobody_reads_is_the_same),

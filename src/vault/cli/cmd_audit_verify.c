@@ -1,6 +1,6 @@
 /* audit verify: reads a chained audit log and tells what was done to it. Needs no server. */
 #include "base/hex.h"
-#include "vault/audit/chain.h"
+#include "auditlog/chain.h"
 #include "vault/cli/cli.h"
 #include "vault/cli/prompt.h"
 

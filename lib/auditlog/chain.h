@@ -12,8 +12,8 @@
  * bytes before `","hash"`. So every byte is covered by the hash, and nobody without the key makes a
  * mac.
  */
-#ifndef VAULT_AUDIT_CHAIN_H
-#define VAULT_AUDIT_CHAIN_H
+#ifndef AUDITLOG_CHAIN_H
+#define AUDITLOG_CHAIN_H
 
 #include <stdio.h>
 
@@ -70,6 +70,7 @@ struct chain_report {
     struct chain_head head;
     uint64_t nfaults;
     struct chain_fault faults[CHAIN_FAULTS_KEPT];
+    uint64_t last_seq; /* If the caller sets it, all behind that entry is ignored. */
 };
 /* Reads f to its end. *ret is zeroed by the caller before the first file; given again with the next
  * file of a rotated log (oldest first) the chain goes on where it stood. key: CHAIN_KEY_BYTES

@@ -1,6 +1,6 @@
-#include "rkt/runlog/anchor.h"
+#include "auditlog/anchor.h"
 
-#include "rkt/runlog/tail.h"
+#include "auditlog/tail.h"
 #include "tpm/ak.h"
 #include "tpm/counter.h"
 
@@ -18,20 +18,32 @@ static int next_counter(struct tpm *tpm, const struct runlog_tail *t, uint64_t *
     return tpm_counter_increment(tpm, RUNLOG_COUNTER, e);
 }
 
+static int sign(struct tpm *tpm, struct arena *a, struct runlog_entry *anchor,
+                const struct runlog_checkpoint *checkpoint, struct err *e)
+{
+    uint8_t digest[SHA256_BYTES], *values = arena_alloc(a, RUNLOG_BOOT_PCRS_BYTES);
+    struct tpm_pcrs pcrs = {0};
+
+    assert(values);
+    runlog_anchor_digest(anchor, checkpoint, digest);
+    const struct slice nonce = slice_of(digest, sizeof digest);
+    const int r =
+        tpm_quote(tpm, a, RUNLOG_BOOT_PCRS | 1U << RUNLOG_PCR, nonce, &pcrs, &anchor->quote, e);
+    memcpy(anchor->pcr, pcrs.value[RUNLOG_PCR], sizeof anchor->pcr);
+    for (size_t pcr = 0, n = 0; pcr < RUNLOG_PCR; pcr++)
+        if (RUNLOG_BOOT_PCRS >> pcr & 1)
+            memcpy(values + SHA256_BYTES * n++, pcrs.value[pcr], SHA256_BYTES);
+    anchor->pcrs = slice_of(values, RUNLOG_BOOT_PCRS_BYTES);
+    return r ?: tpm_counter_certify(tpm, a, RUNLOG_COUNTER, nonce, &anchor->certification, e);
+}
+
 static int sign_and_append(struct tpm *tpm, struct runlog_tail *t, struct runlog_entry *anchor,
                            struct err *e)
 {
-    uint8_t digest[SHA256_BYTES];
-    struct tpm_pcrs pcrs = {0};
     struct arena a;
 
     arena_init(&a, RUNLOG_ARENA_MAX);
-    runlog_anchor_digest(anchor, digest);
-    const struct slice nonce = slice_of(digest, sizeof digest);
-    int r = tpm_quote(tpm, &a, 1U << RUNLOG_PCR, nonce, &pcrs, &anchor->quote, e)
-                ?: tpm_counter_certify(tpm, &a, RUNLOG_COUNTER, nonce, &anchor->certification, e);
-    memcpy(anchor->pcr, pcrs.value[RUNLOG_PCR], sizeof anchor->pcr);
-    r = r ?: runlog_tail_append(t, anchor, e);
+    const int r = sign(tpm, &a, anchor, NULL, e) ?: runlog_tail_append(t, anchor, e);
     arena_deinit(&a);
     return r;
 }
@@ -62,5 +74,30 @@ int runlog_anchor(struct tpm *tpm, const char *path, struct slice nonce,
             "cut off or restored, or the TPM was cleared or replaced. To begin a new log, "
             "rename %s and run `rkt log key`",
             anchor.counter, before, path);
+    return r;
+}
+
+int runlog_checkpoint(struct tpm *tpm, const char *path, struct slice nonce,
+                      struct runlog_checkpoint *checkpoint, struct buf *out, struct err *e)
+{
+    cleanup_runlog_tail struct runlog_tail t = {.fd = -1};
+    struct runlog_entry anchor = {.kind = RUNLOG_ANCHOR, .has_tpm = true, .nonce = nonce};
+    struct arena a;
+
+    assert(nonce.n <= RUNLOG_TEXT_MAX);
+    int r = tpm_reset_count(tpm, &anchor.boot, e) ?: runlog_tail_open(&t, path, e);
+    if (r < 0)
+        return r;
+    /* A power cut must not take away what an auditor has seen. */
+    const off_t size = lseek(t.fd, 0, SEEK_END);
+    if (size < 0 || fdatasync(t.fd) < 0)
+        return err_set(e, -errno, "sync %s", path);
+    checkpoint->size = (uint64_t)size;
+    runlog_tail_link(&t, &anchor);
+    arena_init(&a, RUNLOG_ARENA_MAX);
+    r = next_counter(tpm, &t, &anchor.counter, e) ?: sign(tpm, &a, &anchor, checkpoint, e);
+    r = r ?: runlog_entry_write(&anchor, out);
+    arena_deinit(&a);
+    checkpoint->line = buf_slice(out);
     return r;
 }

@@ -1,4 +1,4 @@
-#include "vault/audit/chain.h"
+#include "auditlog/chain.h"
 
 #include <inttypes.h>
 
@@ -240,7 +240,7 @@ static void end_line(struct line_reader *l, struct chain_report *r, struct slice
 static void feed_block(struct line_reader *l, struct slice block, struct chain_report *r,
                        struct slice key)
 {
-    while (block.n) {
+    while (block.n && (!r->last_seq || r->head.seq != r->last_seq)) {
         const uint8_t *end = memchr(block.p, '\n', block.n);
         size_t n = end ? (size_t)(end - block.p) : block.n;
         feed(l, slice_of(block.p, n));

@@ -5,10 +5,10 @@
  * there is no other state. Nothing is overwritten or cut off: a torn line stays, and the next entry
  * covers it with its hash. Functions return 0, or a negative code with a message.
  */
-#ifndef RKT_RUNLOG_TAIL_H
-#define RKT_RUNLOG_TAIL_H
+#ifndef AUDITLOG_TAIL_H
+#define AUDITLOG_TAIL_H
 
-#include "rkt/runlog/entry.h"
+#include "auditlog/entry.h"
 
 struct runlog_tail {
     int fd;

@@ -1,4 +1,4 @@
-#include "rkt/runlog/tail.h"
+#include "auditlog/tail.h"
 
 #include <libgen.h>
 

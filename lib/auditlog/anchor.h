@@ -1,14 +1,15 @@
 /*
- * anchor: has the TPM sign the end of the log, together with a counter and PCR 15.
+ * anchor: has the TPM sign the end of the log, together with a counter and the PCRs.
  *
  *     certify the counter at N -> sync the anchor's line -> increment the counter
  *
  * After the last step the TPM never signs N again, so not even root can replace the anchor. A crash
  * at any point leaves no gap between the values in the log, and the next call finishes the work.
  */
-#ifndef RKT_RUNLOG_ANCHOR_H
-#define RKT_RUNLOG_ANCHOR_H
+#ifndef AUDITLOG_ANCHOR_H
+#define AUDITLOG_ANCHOR_H
 
+#include "auditlog/entry.h"
 #include "tpm/device.h"
 
 struct runlog_anchored {
@@ -20,5 +21,9 @@ struct runlog_anchored {
  * the last anchor's, which the new anchor then proves; or another negative code. */
 int runlog_anchor(struct tpm *tpm, const char *path, struct slice nonce,
                   struct runlog_anchored *ret, struct err *e);
+/* Signs the end of the log and checkpoint->vault, and sets the other members. The line lies in
+ * `out`, which has to be empty. Returns 0 or a negative code. */
+int runlog_checkpoint(struct tpm *tpm, const char *path, struct slice nonce,
+                      struct runlog_checkpoint *checkpoint, struct buf *out, struct err *e);
 
 #endif

@@ -1,4 +1,4 @@
-#include "rkt/runlog/entry.h"
+#include "auditlog/entry.h"
 
 #include "base/base64.h"
 #include "base/hex.h"
@@ -15,7 +15,7 @@ static const struct member {
     const char *key;
     size_t offset;
     enum runlog_kind kind;
-    bool base64;
+    bool base64, optional;
 } members[] = {
     {"pod", AT(pod), RUNLOG_START},
     {"app", AT(app), RUNLOG_START},
@@ -29,6 +29,7 @@ static const struct member {
     {"path", AT(path), RUNLOG_CONFIGURATION},
     {"sha256", AT(sha256), RUNLOG_CONFIGURATION},
     {"nonce", AT(nonce), RUNLOG_ANCHOR},
+    {"pcrs", AT(pcrs), RUNLOG_ANCHOR, true, true},
     {"quote", AT(quote.message), RUNLOG_ANCHOR, true},
     {"quoteSignature", AT(quote.signature), RUNLOG_ANCHOR, true},
     {"certification", AT(certification.message), RUNLOG_ANCHOR, true},
@@ -91,7 +92,7 @@ static bool read_member(struct arena *a, const struct json *v, const struct memb
 
     *s = text;
     if (!text.p || !m->base64)
-        return text.p != NULL;
+        return text.p || m->optional;
     uint8_t *bytes = arena_alloc(a, base64_decoded_max(text.n));
     s->p = bytes;
     return bytes && base64_decode(text, bytes, &s->n) == 0;
@@ -117,6 +118,7 @@ static bool read_entry(struct arena *a, const struct json *v, struct runlog_entr
     if (ret->has_tpm && (boot != ret->boot || !read_digest(json_get_str(v, "pcr"), ret->pcr)))
         return false;
     return slice_eq_str(kind, kinds[ret->kind]) && line > 0 && counter >= 0 &&
+           (!ret->pcrs.n || ret->pcrs.n == RUNLOG_BOOT_PCRS_BYTES) &&
            rfc3339_read(json_get_str(v, "time"), &ret->time_ns) == 0 &&
            read_digest(json_get_str(v, "prev"), ret->prev);
 }
@@ -142,12 +144,33 @@ struct slice runlog_take_line(struct slice *text)
     return line;
 }
 
-void runlog_anchor_digest(const struct runlog_entry *anchor, uint8_t ret[static SHA256_BYTES])
+void runlog_anchor_digest(const struct runlog_entry *anchor,
+                          const struct runlog_checkpoint *checkpoint,
+                          uint8_t ret[static SHA256_BYTES])
 {
-    uint8_t bytes[SHA256_BYTES + 8 + SHA256_BYTES];
+    struct covered {
+        uint8_t prev[SHA256_BYTES], time[8], nonce[SHA256_BYTES];
+        uint8_t size[8], seq[8], hash[SHA256_BYTES];
+    } bytes;
 
-    memcpy(bytes, anchor->prev, SHA256_BYTES);
-    put_be64(bytes + SHA256_BYTES, anchor->time_ns);
-    sha256(anchor->nonce, bytes + SHA256_BYTES + 8);
-    sha256(slice_of(bytes, sizeof bytes), ret);
+    memcpy(bytes.prev, anchor->prev, SHA256_BYTES);
+    put_be64(bytes.time, anchor->time_ns);
+    sha256(anchor->nonce, bytes.nonce);
+    if (checkpoint) {
+        put_be64(bytes.size, checkpoint->size);
+        put_be64(bytes.seq, checkpoint->vault.seq);
+        memcpy(bytes.hash, checkpoint->vault.hash, SHA256_BYTES);
+    }
+    sha256(slice_of(&bytes, checkpoint ? sizeof bytes : offsetof(struct covered, size)), ret);
+}
+
+struct tpm_pcrs runlog_anchor_pcrs(const struct runlog_entry *anchor)
+{
+    struct tpm_pcrs pcrs = {1U << RUNLOG_PCR | (anchor->pcrs.n ? RUNLOG_BOOT_PCRS : 0)};
+
+    memcpy(pcrs.value[RUNLOG_PCR], anchor->pcr, SHA256_BYTES);
+    for (size_t pcr = 0, n = 0; anchor->pcrs.n && pcr < RUNLOG_PCR; pcr++)
+        if (RUNLOG_BOOT_PCRS >> pcr & 1)
+            memcpy(pcrs.value[pcr], anchor->pcrs.p + SHA256_BYTES * n++, SHA256_BYTES);
+    return pcrs;
 }

@@ -1,9 +1,10 @@
-#include "rkt/runlog/verify.h"
+#include "auditlog/verify.h"
 
 struct verifier {
     const struct runlog_expected *expected;
     struct runlog_verdict *verdict;
     struct buf *notes;
+    const struct runlog_checkpoint *checkpoint; /* It is set once the text has ended. */
     uint64_t line;
     uint64_t last_line;     /* of the last entry, or 0 */
     const uint8_t *last_at; /* where that entry begins, or the log */
@@ -70,13 +71,12 @@ static int check_chain(struct verifier *v, const struct runlog_entry *entry, con
 static int check_signatures(const struct verifier *v, const struct runlog_entry *anchor,
                             struct err *e)
 {
-    struct tpm_pcrs pcrs = {.mask = 1U << RUNLOG_PCR};
+    const struct tpm_pcrs pcrs = runlog_anchor_pcrs(anchor);
     struct tpm_attest quoted, certified;
     uint8_t digest[SHA256_BYTES];
     EVP_PKEY *key = v->expected->key;
 
-    runlog_anchor_digest(anchor, digest);
-    memcpy(pcrs.value[RUNLOG_PCR], anchor->pcr, SHA256_BYTES);
+    runlog_anchor_digest(anchor, v->checkpoint, digest);
     const struct slice nonce = slice_of(digest, sizeof digest);
     int r = tpm_quote_verify(key, &anchor->quote, nonce, &pcrs, &quoted, e)
                 ?: tpm_counter_verify(key, &anchor->certification, nonce, RUNLOG_COUNTER,
@@ -115,7 +115,8 @@ static int check_pcr(const struct verifier *v, const struct runlog_entry *entry,
         return note(v, v->line, "was written without the TPM");
     /* This is no fault even with exclusive_pcr, because systemd may extend it during the boot. */
     if (!v->pcr.line || entry->boot > v->pcr.boot)
-        return same(entry->pcr, (uint8_t[SHA256_BYTES]){0})
+        return same(entry->pcr, (uint8_t[SHA256_BYTES]){0}) ||
+                       (!v->pcr.line && v->expected->lacks_beginning)
                    ? 0
                    : note(v, v->line,
                           "is the first of its boot, but PCR 15 was not zero: another program "
@@ -134,6 +135,7 @@ static int check_pcr(const struct verifier *v, const struct runlog_entry *entry,
                        "PCR 15 in line %" PRIu64 " does not follow from line %" PRIu64
                        ": a start was removed or changed here",
                        v->line, v->pcr.line);
+    v->verdict->unexplained_line = v->line;
     return note(v, v->line,
                 "has an unexplained PCR 15: another program extended it, or a start was removed or "
                 "changed before it was anchored");
@@ -153,15 +155,26 @@ static void follow_pcr(struct verifier *v, const struct runlog_entry *entry, str
     }
 }
 
-static int check_line(struct verifier *v, struct arena *a, struct slice line, struct err *e)
+/* `at` is where the text before the line ends. */
+static int check_line(struct verifier *v, struct arena *a, struct slice line, const uint8_t *at,
+                      struct err *e)
 {
     struct runlog_entry entry;
     int r = runlog_entry_parse(a, line, &entry);
+    const bool resumes = v->expected->lacks_beginning && !v->line;
 
     v->line++;
+    if (r == ERR_MALFORMED && (resumes || v->checkpoint))
+        return err_say(e, ERR_NOT_TRUSTED, "the %s is damaged",
+                       resumes ? "first line" : "checkpoint");
     if (r == ERR_MALFORMED)
         return note(v, v->line, "is not an entry; a crash or a full disk can leave such a line");
-    r = r ?: check_chain(v, &entry, line.p, e);
+    if (r == 0 && resumes) {
+        v->line = v->last_line = entry.line;
+        v->verdict->counter = entry.kind == RUNLOG_ANCHOR ? 0 : entry.counter;
+    } else if (r == 0) {
+        r = check_chain(v, &entry, at, e);
+    }
     if (r == 0 && entry.kind == RUNLOG_ANCHOR)
         r = check_signatures(v, &entry, e) ?: check_counter(v, entry.counter, e);
     r = r ?: check_pcr(v, &entry, e);
@@ -171,7 +184,8 @@ static int check_line(struct verifier *v, struct arena *a, struct slice line, st
         return r;
     const bool has_nonce = entry.nonce.n && slice_eq(entry.nonce, v->expected->nonce);
     *v->verdict = (struct runlog_verdict){v->line, entry.time_ns, entry.counter,
-                                          has_nonce ? v->line : v->verdict->nonce_line};
+                                          has_nonce ? v->line : v->verdict->nonce_line,
+                                          v->verdict->unexplained_line};
     return 0;
 }
 
@@ -188,6 +202,8 @@ static int check_end(const struct verifier *v, struct err *e)
                        v->expected->anchor);
     if (!v->verdict->anchored_line)
         return err_say(e, ERR_NOT_TRUSTED, "the log has no anchor, so it proves nothing");
+    if (v->checkpoint && v->verdict->nonce_line != v->line)
+        return err_say(e, ERR_NOT_TRUSTED, "the checkpoint was signed for another request");
     if (v->expected->nonce.n && !v->verdict->nonce_line)
         return err_say(e, ERR_NOT_TRUSTED,
                        "no anchor has this nonce: the log was cut off, or is an older copy");
@@ -214,10 +230,18 @@ int runlog_verify(struct slice log, const struct runlog_expected *expected,
         return err_say(e, ERR_MALFORMED,
                        "the log has CRLF line ends or a byte order mark; copy it byte for byte");
     arena_init(&a, RUNLOG_ARENA_MAX);
-    while (r == 0 && log.n)
-        r = check_line(&v, &a, runlog_take_line(&log), e);
+    const uint8_t *end = log.p;
+    while (r == 0 && log.n) {
+        const struct slice line = runlog_take_line(&log);
+
+        r = check_line(&v, &a, line, line.p, e);
+        end = line.p + line.n;
+    }
+    v.checkpoint = expected->checkpoint;
+    if (r == 0 && v.checkpoint)
+        r = check_line(&v, &a, v.checkpoint->line, end, e);
     arena_deinit(&a);
     if (r < 0 && r != ERR_NOT_TRUSTED)
         return err_set(e, r, "verify line %" PRIu64, v.line);
-    return r ?: check_end(&v, e);
+    return r < 0 || expected->lacks_end ? r : check_end(&v, e);
 }
