@@ -51,6 +51,7 @@ static const struct command *const commands[] = {
     &command_trust_allow,
     &command_trust_collect,
     &command_trust_apply,
+    &command_trust_audit,
     &command_trust_check,
     &command_trust_learn,
     &command_trust_machines,

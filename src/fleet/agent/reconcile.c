@@ -22,6 +22,7 @@
 #include "fleet/remote/logins.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/trust/challenger.h"
+#include "fleet/trust/log_copier.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/rollout_server.h"
@@ -161,7 +162,7 @@ static int renew(struct round *round, struct err *e)
 
 static int challenge(struct round *round, struct err *e)
 {
-    return challenger_step(round->f, round->sealed, e);
+    return log_copier_step(round->f, e) ?: challenger_step(round->f, round->sealed, e);
 }
 
 /* The other machines send their requests only to vaults that are unsealed. */

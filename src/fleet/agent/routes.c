@@ -27,6 +27,7 @@
 #include "fleet/status/report.h"
 #include "fleet/status/usage_file.h"
 #include "fleet/trust/challenger.h"
+#include "fleet/trust/log_source.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
@@ -357,6 +358,16 @@ static int pod_log(struct fleet *f, const struct request *rq, struct json **ret,
     return r;
 }
 
+static int checkpoint(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return log_source_checkpoint(f, rq->body, ret, e);
+}
+
+static int log_part(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return log_source_part(f, rq->body, ret, e);
+}
+
 static int next_boot(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     return next_boot_prove(f, rq->body, ret, e);
@@ -386,6 +397,8 @@ static const struct route routes[] = {
     {"/v1/login", exchange_serve, CALLER_ANYONE, QUEUE_LOGINS, .servers_only = true},
     {"/v1/claim", claim, CALLER_SERVER, QUEUE_TPM},
     {QUOTE_ROUTE, quote, CALLER_SERVER, QUEUE_TPM},
+    {LOG_CHECKPOINT_ROUTE, checkpoint, CALLER_SERVER, QUEUE_TPM},
+    {LOG_PART_ROUTE, log_part, CALLER_SERVER, QUEUE_LOGS},
     {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},
     {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,

@@ -75,6 +75,7 @@ extern const struct command command_trust;
 extern const struct command command_trust_admit;
 extern const struct command command_trust_allow;
 extern const struct command command_trust_apply;
+extern const struct command command_trust_audit;
 extern const struct command command_trust_check;
 extern const struct command command_trust_collect;
 extern const struct command command_trust_learn;

@@ -7,6 +7,7 @@
 #include "fleet/config/files.h"
 #include "fleet/core/balancers.h"
 #include "fleet/pki/cert.h"
+#include "fleet/trust/log_source.h"
 
 const struct service *service_find(const char *name)
 {
@@ -124,7 +125,7 @@ static int check_unit(struct fleet *f, const struct service *s, struct err *e)
 int service_check_all(struct fleet *f, struct err *e)
 {
     struct versions v;
-    int r = cert_check_room(f, e);
+    int r = cert_check_room(f, e) ?: log_source_check(f, e);
 
     for (const struct service *s = services; r == 0 && s->name; s++)
         if (service_applies(f, s))

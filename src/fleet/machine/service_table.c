@@ -12,6 +12,7 @@
 #include "fleet/machine/standalone.h"
 #include "fleet/machine/vulcand.h"
 #include "fleet/network/move_files.h"
+#include "fleet/trust/log_source.h"
 #include "fleet/trust/trusted.h"
 
 #define TEXT(x)     #x
@@ -251,7 +252,7 @@ static const char *locksmith_settings(struct fleet *f, const char *original)
 const struct service services[] = {
     {"client settings", .path = SETTINGS("client.env"), MERGE_ENV, client_settings},
     {"agent", "stead-fleet", "stead-fleet", .ports = {PORT_AGENT, PORT_ETCD_PROXY, PORT_VAULT_PROXY},
-     .remove_files = config_remove_files},
+     .write_files = log_source_set_up, .remove_files = config_remove_files},
     {"etcd", "stead-etcd", "stead-etcd", SETTINGS("etcd.yaml"), MERGE_YAML, etcd_settings,
      (const char *const[]){"initial-cluster", "initial-cluster-state", "force-new-cluster",
                            "discovery", "discovery-srv", "discovery-token", NULL},
@@ -262,6 +263,9 @@ const struct service services[] = {
      .write_files = trusted_write_seal_files, .remove_files = trusted_remove_seal_files},
     {"trust policy", .optional = true, .part_of = "trusted", .files = "the link /etc/rkt/trust-policy, with which rkt runs only the policy's images",
      .write_files = trusted_write_policy_files, .remove_files = trusted_remove_policy_files},
+    /* The agent has needed it already. This row is for plans, repairs and leaving. */
+    {"rkt's log", .optional = true, .part_of = "trusted", .files = "rkt's settings in /etc/rkt/log.d, with which it logs each start",
+     .write_files = log_source_set_up, .remove_files = log_source_take_down},
     /* The units of flannel and skydns read this file too. */
     {KUBE_SETTINGS, .path = KUBE_ENV_FILE, MERGE_ENV, kubernetes_settings, KUBERNETES,
      .write_files = kubernetes_write_files, .remove_files = kubernetes_remove_files,

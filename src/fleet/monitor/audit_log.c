@@ -4,7 +4,6 @@
 
 /* All files together take 512 MB, which is about a quarter of a million requests. */
 #define ROTATE_BYTES "64000000"
-#define ROTATE_FILES "7"
 
 int audit_log_enable(struct fleet *f, struct err *e)
 {
@@ -12,16 +11,27 @@ int audit_log_enable(struct fleet *f, struct err *e)
     struct json *enabled = NULL;
     int r = vault_call(f, "GET", "sys/audit", NULL, &enabled, e);
     const struct json *devices = json_get(enabled, "data");
+    const struct json *own = json_get(json_get(devices, "stead-fleet/"), "options");
+    const bool trusted = f->roster.settings.trusted;
 
-    if (r < 0 || (devices && devices->n))
+    if (r < 0 || (trusted ? json_get(own, "chain_per_node") != NULL : devices && devices->n))
         return r;
-    /* It has no chain, because standbys would then serve no reads. */
-    json_set_cstr(device, "options",
-                  text_object(&f->a, "file_path", AUDIT_LOG_FILE, "auxiliary", "true",
-                              "rotate_bytes", ROTATE_BYTES, "rotate_max_files", ROTATE_FILES,
-                              NULL));
+    /* An adopted vault may have the device of an earlier fleet. */
+    if (own && (r = vault_call(f, "DELETE", "sys/audit/stead-fleet", NULL, NULL, e)) < 0)
+        return r;
+    struct json *options = text_object(&f->a, "file_path", AUDIT_LOG_FILE, "auxiliary", "true",
+                                       "rotate_bytes", ROTATE_BYTES, "rotate_max_files",
+                                       text_fmt(&f->a, "%d", AUDIT_LOG_ROTATED), NULL);
+    /* With a chain, standbys serve no reads. The agent reads the files as a member of their group.
+     */
+    if (trusted) {
+        json_set_cstr(options, "chain", json_cstr(&f->a, "true"));
+        json_set_cstr(options, "chain_per_node", json_cstr(&f->a, "true"));
+        json_set_cstr(options, "mode", json_cstr(&f->a, "0640"));
+    }
+    json_set_cstr(device, "options", options);
     r = vault_call(f, "PUT", "sys/audit/stead-fleet", device, NULL, e);
-    if (r != ERR_USAGE)
+    if (r != ERR_USAGE || trusted)
         return r;
     fprintf(stderr, "    warning: the audit log stays off: %s\n", e->msg);
     return 0;

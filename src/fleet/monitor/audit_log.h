@@ -10,11 +10,13 @@
 #include "fleet/fleet.h"
 
 /* vault's unit makes the directory on each server. logrotate takes only the files named *.log. */
-#define AUDIT_LOG_DIR  "/var/log/stead-vault"
-#define AUDIT_LOG_FILE AUDIT_LOG_DIR "/fleet-audit.jsonl"
+#define AUDIT_LOG_DIR     "/var/log/stead-vault"
+#define AUDIT_LOG_FILE    AUDIT_LOG_DIR "/fleet-audit.jsonl"
+#define AUDIT_LOG_ROTATED 7 /* So many older files have a number behind that name. */
 
 /* Enables the device, unless vault has any. The task needs the root token. If vault refuses the
- * device, that is a warning on standard error. Returns 0 or a failure of vault_call. */
+ * device, that is a warning on standard error. A trusted fleet always needs it, with a chain.
+ * Returns 0 or a failure of vault_call. */
 int audit_log_enable(struct fleet *f, struct err *e);
 /* Returns a sentence if one of the audit devices fails on this server, or NULL. health is the
  * response to sys/health with check_audit. */

@@ -26,6 +26,8 @@
 #include "net/subnet_env.h"
 #include "wire/pb/status_overhead.h"
 #include "fleet/client/cert_cache.h"
+#include "fleet/trust/log_copier.h"
+#include "fleet/trust/log_source.h"
 
 /* It leaves a second of the time that `stead status` waits for a report. */
 #define PROBES_END_NS        (5 * NS_PER_S)
@@ -258,6 +260,7 @@ static void observe_clients(struct fleet *f, bool patient, struct facts *facts)
     if (r < 0)
         facts->client_failure = text_fmt(&f->a, "%s", e.msg);
     facts->warning = facts->warning ?: balancer_firewall_warning(f) ?: move_pods_warning(f);
+    facts->warning = facts->warning ?: log_copier_warning(f) ?: log_source_warning(f);
     set_warning(f, facts, "flanneld", own_complaint(f, "flannel"));
 }
 

@@ -16,6 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     assert(anchor_read == 0 || anchor_read == ERR_MALFORMED);
     expected.key = expected.key ?: pkey_generate(PKEY_EC, 256);
     assert(runlog_verify(log, &expected, &verdict, &out, NULL) < 0 && !verdict.anchored_line);
+    const struct runlog_expected partial = {
+        expected.key, .lacks_beginning = true,
+        .checkpoint = &(struct runlog_checkpoint){slice_skip(log, size / 2)}};
+    assert(runlog_verify(slice_of(data, size / 2), &partial, &verdict, &out, NULL) < 0);
     arena_init(&a, RUNLOG_ARENA_MAX);
     while (log.n) {
         const int r = runlog_entry_parse(&a, runlog_take_line(&log), &entry);

@@ -1,0 +1,71 @@
+/*
+ * log_copy: a server's copy of one log of one machine (docs/reference/trust.md).
+ *
+ * A copy is a series of segments. It grows only by whole lines that continue it, and loses only its
+ * oldest segments. A position counts bytes in rkt's log, and is a line's `seq` in vault's.
+ * Functions return 0, ERR_NOT_TRUSTED for another history, or a negated errno.
+ */
+#ifndef FLEET_LOG_COPY_H
+#define FLEET_LOG_COPY_H
+
+#include "auditlog/verify.h"
+#include "fleet/fleet.h"
+
+#define COPIES_DIR STATE_DIR "/logs"
+/* A response has at most so many bytes of a log, and a segment of this size is closed. */
+#define LOG_PART_BYTES ((size_t)512 * 1024)
+/* A machine that floods rkt's log cannot push out entries that are younger. */
+#define LOG_KEPT_DAYS 7
+
+enum log_kind { LOG_OF_RKT, LOG_OF_VAULT, LOG_KINDS };
+extern const char *const log_kind_names[LOG_KINDS];
+
+struct log_segment {
+    const char *path;
+    uint64_t start, bytes;
+};
+
+struct log_copy {
+    struct arena *a;
+    const char *dir;
+    enum log_kind kind;
+    struct log_segment *segments; /* Those that were there when it was listed, oldest first. */
+    size_t n;
+    uint64_t bytes;
+    /* log_copy_resume sets the rest. */
+    struct log_segment current; /* Its path is NULL if the copy is empty. */
+    uint64_t next;              /* The position behind the last line. */
+    struct slice tail;          /* rkt's log from its last entry on. */
+    struct chain_head head;     /* The last line of vault's log. */
+};
+
+/* Gives the sorted names in a directory as an array. One that does not exist is empty. */
+int log_list_dir(struct arena *a, const char *dir, struct json **ret, struct err *e);
+/* Reads a file with a JSON object. One that does not exist gives an empty object. It may also
+ * return ERR_MALFORMED. */
+int log_read_object(struct fleet *f, const char *path, struct json **ret, struct err *e);
+
+/* Lists the segments in dir, which it borrows. The copy lies in the arena. */
+int log_copy_list(struct arena *a, const char *dir, enum log_kind kind, struct log_copy *ret,
+                  struct err *e);
+/* Reads the end of a listed copy, which the next two need. */
+int log_copy_resume(struct log_copy *c, struct err *e);
+/* Verifies, appends and syncs one or more lines. vault's may skip some, which it has rotated away.
+ */
+int log_copy_append(struct log_copy *c, struct slice lines, EVP_PKEY *key, struct err *e);
+/* Checks that the copy ends where expected.checkpoint says. With rkt's, it verifies that too. */
+int log_copy_check_end(const struct log_copy *c, struct runlog_expected expected, struct err *e);
+/* Raises *start to the position from which on the copy has at most `bytes`, as far as it may. */
+int log_copy_choose_start(const struct log_copy *c, uint64_t bytes, int64_t now_s, uint64_t *start,
+                          struct err *e);
+/* Removes the segments before that position. */
+int log_copy_prune(struct log_copy *c, uint64_t start, struct err *e);
+
+/* The reader borrows from obj, and leaves zeros for what is malformed, which then does not verify.
+ */
+struct json *log_checkpoint_json(struct arena *a, const struct runlog_checkpoint *checkpoint);
+struct runlog_checkpoint log_checkpoint_read(struct arena *a, const struct json *obj);
+/* Returns the nonce by which a checkpoint also covers what the server says in its request. */
+const char *log_request_nonce(struct arena *a, const struct json *request);
+
+#endif
