@@ -157,6 +157,11 @@ def test_configuration_files_are_logged_and_measured(rkt, log):
         assert len(log.lines) == lines
 
 
+def test_a_log_without_the_boots_pcrs_still_verifies(rkt):
+    stored = f"{os.path.dirname(__file__)}/stored/log-0.3"
+    assert states(rkt("log", "verify", "--exclusive-pcr", f"--key={stored}.pub", f"{stored}.jsonl")) == ["anchored"]
+
+
 def test_a_touched_line_is_named(log):
     for step in log.run, log.anchor, log.run, log.run, log.anchor:
         step()
