@@ -88,6 +88,7 @@ int runlog_checkpoint(struct tpm *tpm, const char *path, struct slice nonce,
     int r = tpm_reset_count(tpm, &anchor.boot, e) ?: runlog_tail_open(&t, path, e);
     if (r < 0)
         return r;
+    assert(t.fd >= 0);
     /* A power cut must not take away what an auditor has seen. */
     const off_t size = lseek(t.fd, 0, SEEK_END);
     if (size < 0 || fdatasync(t.fd) < 0)

@@ -178,6 +178,21 @@ def test_a_start_that_was_removed_before_its_copy_is_missed(site: Site) -> None:
     audit(site.a, "w: PCR 15 shows that an entry is missing")
 
 
+def test_a_new_log_and_a_new_copy_end_the_failure(site: Site) -> None:
+    site.w.sh(f"mv /{RKT_LOG} .")
+    site.a.sh(f"flock /run/stead-fleet/log-copier.lock mv /{COPIES}/machines/w.* .")
+    assert starts(audit(site.a)["w"]) == []
+    site.w.sh(RUN)
+    assert starts(audit(site.a)["w"]) == [("two", True)]
+
+
+def test_entries_that_vault_has_rotated_away_are_named(site: Site) -> None:
+    put = f"VAULT_TOKEN={site.fleet.root_token} stead vault kv put secret/small a=b"
+    site.a.sh(f"""exec 9</run/stead-fleet/log-copier.lock; flock 9; {put}; rm /{VAULT_LOG}; systemctl reload stead-vault
+                  until test -s /{VAULT_LOG}; do {put}; done""")
+    assert "are missing" in audit(site.a, "a: vault-")["a"]["problems"][0]
+
+
 def test_the_settings_are_watched_and_a_copy_outlives_its_machine(site: Site) -> None:
     wait_ready(site.w)
     site.w.sh("rm /etc/rkt/log.d/*")

@@ -70,7 +70,7 @@ static void print_machine(struct arena *a, const struct json *report)
     print_events(a, json_get(report, "events"));
     json_each (note, json_get(report, "notes"))
         printf("  %.*s\n", SLICE_ARG(note->text));
-    putchar('\n');
+    puts("");
 }
 
 /* Only one machine's events are in memory at a time. Returns the exit status. */
