@@ -3,7 +3,7 @@ apply_ruby = []
 foreach name : ['log', 'target', 'facts', 'facts_network', 'compiler', 'source', 'mode', 'diff', 'resource', 'catalog', 'graph', 'transaction',
                 'types/simple', 'types/file', 'types/concat', 'types/tidy', 'types/exec', 'types/package', 'types/service', 'types/account',
                 'types/lines', 'types/ini_setting', 'types/cron', 'types/ssh_authorized_key', 'types/postgresql', 'types/apt_key',
-                'types/debconf', 'types/vcsrepo', 'session', 'store', 'reporter', 'options', 'main']
+                'types/debconf', 'types/vcsrepo', 'audit', 'session', 'store', 'reporter', 'options', 'main']
   apply_ruby += files('ruby' / name + '.rb')
 endforeach
 apply_bytecode = custom_target('apply_bytecode', output: 'bytecode.c', capture: true,

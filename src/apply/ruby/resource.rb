@@ -116,7 +116,10 @@ module Stead
 
     # Runs the block, unless changes are only to be shown, and reports the change.
     def change(property, text)
-      yield if block_given? && !noop?
+      if block_given? && !noop?
+        transaction.audit.before_change
+        yield
+      end
       transaction.changed(self, property, text)
     end
 

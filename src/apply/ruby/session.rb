@@ -35,7 +35,7 @@ module Stead
 
       lock unless @options['command']
       @report['events'] = transaction.events
-      transaction.run
+      transaction.run((Audit.new(data, catalog) unless transaction.noop))
       @report['resources'] = transaction.size
     end
 

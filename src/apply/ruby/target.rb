@@ -10,9 +10,12 @@ module Stead
     @cache = {}
     @identity = {}
     @changes = 0
+    @paths = {}
 
     class << self
       attr_reader :uid, :gid, :changes
+      # Its keys are the paths that requests have changed.
+      attr_reader :paths
       # An offline target is an image, whose services are not started.
       attr_accessor :offline
 
@@ -28,7 +31,7 @@ module Stead
         @cache.clear
         @packages = nil
         @changes += 1
-        call(request, body)
+        call(request, body).tap { @paths[request[:path]] = true if request[:path] }
       end
 
       # Returns the response, or nil if there is no such file, account or program.

@@ -5,7 +5,7 @@ module Stead
     MESSAGE_MAX = 1000 # The log has the whole message, and a report only this much.
     STOPPED = %w[failed skipped].freeze
 
-    attr_reader :noop, :show_diff, :events
+    attr_reader :noop, :show_diff, :events, :audit
     # The number of resources, which the entries of recursive directories add to.
     attr_accessor :size
 
@@ -21,12 +21,15 @@ module Stead
       prepare(@order.select { |vertex| @selected[vertex] }.map { |vertex| @graph.resource(vertex) })
     end
 
-    def run
+    # A run that only shows changes needs no audit.
+    def run(audit = nil)
+      @audit = audit
       @order.each_with_index do |vertex, i|
         Log.progress&.show(i, @order.size)
         prefetch(i)
         evaluate(@vertex = vertex)
       end
+      audit&.finish
     end
 
     def changed(resource, property, text, real = !resource.noop?)
@@ -74,6 +77,7 @@ module Stead
       return unless resource.refreshable?
 
       real = cause == 'changed' && !resource.noop?
+      audit.before_change if real
       resource.refresh if real
       changed(resource, 'refresh', 'triggered', real)
     end

@@ -76,10 +76,15 @@ module Stead
       kind = current if kind.nil? || (@stat && (kind == 'present' || self['replace'] == false))
       kind = current if current == 'directory' && kind != current && !removable?(kind, depth)
       kind == current ? update(kind) : create(kind == 'present' ? 'file' : kind)
+      transaction.audit.manages(@path) if determined?(kind)
       recurse(sources, depth) if kind == 'directory' && %w[true remote].include?(self['recurse']) && depth != self['recurselimit']
     end
 
     private
+
+    def determined?(kind)
+      !noop? && self['replace'] != false && { 'file' => self['content'] || @source, 'symlink' => self['target'], 'absent' => absent? }[kind]
+    end
 
     def removable?(kind, depth)
       return depth.zero? || !catalog.manages_below?(name) if force?

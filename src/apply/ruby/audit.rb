@@ -1,0 +1,132 @@
+module Stead
+  # Accounts on the target for what a run changes: in rkt's log, and in the records by which `stead status` knows who has hidden a
+  # file of the release (docs/reference/trust.md). On a target with neither, it does nothing.
+  class Audit
+    RKT = '/usr/libexec/stead/bin/rkt'.freeze
+    LOG_SETTINGS = %w[/etc/rkt/log.d /usr/lib/rkt/log.d].freeze
+    RELEASE_ETC = '/run/stead-os/release-etc'.freeze
+    STATE_DIR = '/var/lib/stead-fleet'.freeze
+    RECORDS_DIR = "#{STATE_DIR}/written".freeze
+    SALT_FILE = "#{STATE_DIR}/apply-salt".freeze
+    IN_ETC = %r{\A/etc/}.freeze
+    FILES_PER_COMMAND = 100 # Their paths fit into the kernel's limit for arguments.
+
+    def initialize(data, catalog)
+      @data = data
+      @catalog = catalog
+      @managed = []
+      return if Target.offline || !Target.uid.zero?
+
+      Target.prefetch([RELEASE_ETC, *LOG_SETTINGS].map { |path| Target.stat_request(path) })
+      @has_release = Target.stat(RELEASE_ETC)
+      @has_log = LOG_SETTINGS.any? { |path| Target.stat(path) } && Target.stat(RKT)
+    end
+
+    # The catalog is logged before its first change, so a run that is killed has its entry, and a required log can refuse the run.
+    def before_change
+      raise @refusal if @refusal
+      return if @before || !(@has_log || @has_release)
+
+      @has_log &&= rkt_can_record?
+      log(true, [['catalog', Stead.sha256(JSON.generate(@data['resources']))]]) if @has_log
+      @before = list_etc
+    rescue Failure => e
+      raise @refusal = e
+    end
+
+    # The catalog determines the whole of this path, so it is explained even if it needed no change.
+    def manages(path)
+      @managed << path
+    end
+
+    # Commands, packages and accounts change files that no resource names, so /etc is compared with its earlier state.
+    def finish
+      after = @before ? list_etc : {}
+      changed = @before ? (@before.keys | after.keys).reject { |path| @before[path] == after[path] } | Target.paths.keys : []
+      changed = changed.select { |path| path != SALT_FILE && nameable?(path) }
+      remember(changed.grep(IN_ETC).select { |path| known_content?(path, after) } | @managed.grep(IN_ETC)) if @has_release
+      log_files(changed) if @has_log
+    end
+
+    private
+
+    def rkt_can_record?
+      return true if Target.ask(RKT, 'log', 'record', '--help').output.include?('--source')
+
+      Log.write('warning', "this run is not logged, because the target's rkt is too old")
+      false
+    end
+
+    # Gives each file's times of modification and of change. A file that vanishes meanwhile makes find fail, so its status is no guide.
+    def list_etc
+      result = Target.ask('find', '/etc', '-type', 'd', '-printf', '%p\0d\0', '-o', '-printf', '%p\0%T@ %C@\0')
+      raise Failure, "/etc cannot be listed:\n#{result.output}" if result.stdout.empty?
+
+      result.stdout.split("\0").each_slice(2).to_h
+    end
+
+    # The runner's protocol has only names in UTF-8.
+    def nameable?(path)
+      JSON.parse(JSON.generate([path])) == [path]
+    rescue StandardError
+      false
+    end
+
+    # A change of the mode or the owner does not explain what somebody else has written.
+    def known_content?(path, after)
+      return true if @before[path]&.split&.first != after[path]&.split&.first
+
+      description(path)&.lines&.first == description(RELEASE_ETC + path.delete_prefix('/etc'))&.lines&.first
+    end
+
+    def content_digest(path)
+      Target.query(Target.digest_request(path))&.fetch('hex')
+    end
+
+    def description(path)
+      stat = Target.stat(path) or return "absent\n"
+      return "symlink #{stat['link']}\n" if stat['type'] == 'symlink'
+
+      "file #{content_digest(path)}\nstat #{stat['size']} #{stat['ctime'].to_i}\n" if stat['type'] == 'file'
+    end
+
+    def remember(paths)
+      records = paths.to_h { |path| ["#{RECORDS_DIR}/#{Stead.sha256(path)}", description(path)] }.compact
+      records.reject { |record, text| Target.read(record) == text }.each { |record, text| write_private(record, text) }
+    end
+
+    def write_private(path, text)
+      @directory ||= Target.tool(['mkdir', '-p', '-m', '700', STATE_DIR, RECORDS_DIR])
+      Target.replace({ op: 'write', path: path, mode: 0o600 }, text)
+    end
+
+    def log_files(paths)
+      entries = paths.filter_map do |path|
+        type = Target.stat(path)&.fetch('type')
+        [path, type && (type == 'file' ? content_digest(path) : Stead.sha256(description(path).to_s))] unless type == 'directory'
+      end
+      # A command may have copied a secret into any file.
+      has_secrets = Stead.secrets? || @catalog.resources.any?(&:sensitive)
+      entries.group_by { |path, digest| !digest.nil? && (has_secrets || !public?(path)) }.each { |salted, group| log(salted, group) }
+    end
+
+    def public?(path)
+      Target.call({ op: 'access', path: path, user: 'nobody', mode: 'r' })['allowed']
+    rescue TargetError
+      false
+    end
+
+    # The log leaves the machine, and its salt does not. So no reader can test guesses at a password.
+    def salt
+      @salt ||= Target.read(SALT_FILE) || Target.read('/proc/sys/kernel/random/uuid').strip.tap { |text| write_private(SALT_FILE, text) }
+    end
+
+    def log(salted, entries)
+      entries.each_slice(FILES_PER_COMMAND) do |some|
+        words = some.map { |path, digest| "#{Stead.mask(path)}=#{salted ? Stead.sha256(salt + digest) : digest}" }
+        output = Target.tool([RKT, 'log', 'record', "--source=stead apply#{', salted' if salted}", words]).output
+        Log.write('warning', output.lines.first.strip) unless output.empty?
+      end
+    end
+  end
+end
