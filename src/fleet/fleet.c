@@ -9,6 +9,7 @@
 #include "base/login_dir.h"
 #include "crypto/digest.h"
 #include "etcd-client/kv.h"
+#include "fleet/config/overlay.h"
 #include "http-client/http_client.h"
 #include "io/tls.h"
 #include "wire/json/json_indent.h"
@@ -78,9 +79,12 @@ int fleet_write_file(struct fleet *f, const char *path, const char *text, mode_t
                      const char *group, struct err *e)
 {
     gid_t gid = 0;
-    const int r = group ? find_group(group, &gid, e) : 0;
+    int r = group ? find_group(group, &gid, e) : 0;
 
-    return r ?: fleet_write_owned(f, path, text, mode, 0, gid, e);
+    r = r ?: fleet_write_owned(f, path, text, mode, 0, gid, e);
+    if (r == 0)
+        overlay_remember(f, path, text);
+    return r;
 }
 
 int fleet_remove_file(const char *path, struct err *e)

@@ -55,6 +55,7 @@ static const struct command *const commands[] = {
     &command_trust_check,
     &command_trust_learn,
     &command_trust_machines,
+    &command_trust_recovery_key,
     &command_trust_sign,
     &command_trust, /* It comes after its subcommands, because the first match counts. */
     &command_unseal,

@@ -17,12 +17,14 @@
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
+#include "fleet/config/measure.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/kube_rules.h"
 #include "fleet/core/verdict.h"
 #include "fleet/network/listeners.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/usage_file.h"
+#include "fleet/trust/recovery_key.h"
 #include "io/tls.h"
 
 /* With 1,000 workers and three servers, each server gets 33 requests a second. */
@@ -132,6 +134,9 @@ static enum pool_next run_round(struct pool_job *work)
         if (job->first && f.self.role == ROLE_SERVER && unit_is_running(&f, VAULT_UNIT, &e) > 0)
             (void)unit_do(&f, UNIT_RELOAD, VAULT_UNIT, 1, &e);
         r = reconcile(&f, &job->confirmed, &e);
+        if (!fleet_is_transient(r))
+            recovery_key_deposit_if_due(&f);
+        config_measure_all_if_due(&f);
         apps_remember_if_due(&f);
         /* Only the plots depend on it, and whoever asks for them gets the failure. */
         (void)usage_store_if_due(&f, &(struct err){0});

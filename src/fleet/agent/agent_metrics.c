@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/metrics.h"
+#include "fleet/config/overlay.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/verdict.h"
 #include "fleet/pki/cert.h"
@@ -174,6 +175,17 @@ static void put_update(struct scrape *s, struct fleet *f)
                   *rollout.reason);
 }
 
+static void put_hiding_files(struct scrape *s, struct fleet *f)
+{
+    const struct json *hiding = overlay_report(f);
+
+    if (hiding)
+        put_gauge(s, PREFIX "hiding_files",
+                  "Unexplained files that hide those of the release, plus one if the search was "
+                  "cut short.",
+                  json_get_i64(hiding, "count", 0) + !json_get_bool(hiding, "complete", false));
+}
+
 static enum pool_next run(struct pool_job *work)
 {
     struct scrape *s = container_of(work, struct scrape, work);
@@ -191,6 +203,7 @@ static enum pool_next run(struct pool_job *work)
     put_counts(s, &f);
     put_certificates(s, &f);
     put_update(s, &f);
+    put_hiding_files(s, &f);
     put_ready(s, &f);
     if (pods >= 0)
         put_gauge(s, PREFIX "pods", "Pods that run on this machine.", pods);

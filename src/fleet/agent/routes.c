@@ -30,6 +30,7 @@
 #include "fleet/trust/log_source.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/prover.h"
+#include "fleet/trust/recovery_key.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/rollout_server.h"
 
@@ -328,6 +329,11 @@ static int restart(struct fleet *f, const struct request *rq, struct json **ret,
     return r < 0 ? ERR_UNAVAILABLE : 0;
 }
 
+static int recovery_key(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return recovery_key_serve(f, rq->caller, rq->body, ret, e);
+}
+
 static int update(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     return rollout_record(f, rq->caller, rq->body, e);
@@ -411,6 +417,8 @@ static const struct route routes[] = {
     {NEXT_BOOT_ROUTE, next_boot, CALLER_SERVER, QUEUE_TPM},
     {NEXT_BOOT_CHECK_ROUTE, check_next_boot, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
+    {RECOVERY_KEY_ROUTE, recovery_key, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
+     .needs_quorum = true},
     {CONFIG_ROUTE, config, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/restart", restart, CALLER_SERVER, QUEUE_OPERATOR},
     {"/v1/account-key", account_key, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,

@@ -29,6 +29,13 @@ static const char server_policy[] =
     "path \"sys/step-down\" { capabilities = [\"update\", \"sudo\"] }\n"
     "path \"sys/storage/raft/*\" { capabilities = [\"read\", \"update\", \"sudo\"] }\n";
 
+/* Its longer path overrides the servers' rights to VAULT_STORE. With this name a server may write
+ * it, so a fleet that an older release has founded needs no root token. */
+#define RECOVERY_POLICY "stead-machine-.recovery-keys"
+#define SERVER_POLICIES "stead-server," RECOVERY_POLICY
+static const char recovery_policy[] =
+    "path \"" RECOVERY_KEYS_PATH "/*\" { capabilities = [\"create\", \"list\"] }\n";
+
 /* A vault that had data before the fleet may have version 1 of kv at secret/, whose paths lack
  * "data/". Version 2 serves nothing at those paths. */
 #define SECRETS(dir, capability)                                                                   \
@@ -199,7 +206,7 @@ int access_grant_vault(struct fleet *f, const struct machine *m, const char *cer
     /* The agent logs in for each task. Batch tokens are not stored, so that costs no write. */
     const struct json *as_server =
         text_object(a, "certificate", cert, "allowed_common_names", m->name, "token_policies",
-                    "stead-server", "token_type", "batch", "token_ttl", "10m", NULL);
+                    SERVER_POLICIES, "token_type", "batch", "token_ttl", "10m", NULL);
     int r = put_own_policy(f, m, e);
 
     r = r
@@ -209,6 +216,22 @@ int access_grant_vault(struct fleet *f, const struct machine *m, const char *cer
         return r;
     return vault_call(f, "POST", text_fmt(a, VAULT_AUTH "/certs/server.%s", m->name), as_server,
                       NULL, e);
+}
+
+int access_protect_recovery_keys(struct fleet *f, struct err *e)
+{
+    const struct json *change = text_object(&f->a, "token_policies", SERVER_POLICIES, NULL);
+    struct json *list = NULL;
+    int r = put_policy(f, RECOVERY_POLICY, recovery_policy, e)
+                ?: vault_call(f, "GET", VAULT_AUTH "/certs/?list=true", NULL, &list, e);
+
+    json_each (login, json_get(json_get(list, "data"), "keys"))
+        if (r == 0 && slice_starts(login->text, SLICE_LIT("server.")))
+            r = vault_call(f, "POST",
+                           text_fmt(&f->a, VAULT_AUTH "/certs/%.*s", SLICE_ARG(login->text)),
+                           change, NULL, e);
+    f->vault_token = NULL;
+    return r;
 }
 
 int access_revoke_etcd(struct fleet *f, const struct machine *m, struct err *e)

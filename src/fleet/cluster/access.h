@@ -39,4 +39,8 @@ int access_revoke_etcd(struct fleet *f, const struct machine *m, struct err *e);
 int access_enforce_etcd(struct fleet *f, const struct machine *m, struct err *e);
 int access_enforce_vault(struct fleet *f, const struct machine *m, struct err *e);
 
+#define RECOVERY_KEYS_PATH VAULT_STORE "/recovery-keys"
+/* Lets all servers' logins only add and list what is below that path. The task logs in anew. */
+int access_protect_recovery_keys(struct fleet *f, struct err *e);
+
 #endif

@@ -8,6 +8,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/config/apply.h"
 #include "fleet/config/files.h"
+#include "fleet/config/measure.h"
 #include "fleet/config/store.h"
 #include "fleet/config/trial.h"
 #include "fleet/core/verdict.h"
@@ -204,7 +205,12 @@ static int apply_remotely(struct fleet *f, const void *options, char **args, str
 
 static int run_trial(struct fleet *f, const void *options, char **args, struct err *e)
 {
-    return balancer_switch(f, e) ?: config_trial_run(f, e);
+    const int r = balancer_switch(f, e) ?: config_trial_run(f, e);
+    struct err why = {0};
+
+    if (config_measure_all(f, &why) < 0)
+        fprintf(stderr, "Warning: %s\n", why.msg);
+    return r;
 }
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)

@@ -14,6 +14,7 @@
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
 #include "fleet/trust/policy_file.h"
+#include "fleet/trust/recovery_key.h"
 #include "fleet/trust/trusted.h"
 #include "net/ip.h"
 
@@ -276,7 +277,11 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                role_names[f->self.role], f->self.name);
         return 0;
     }
-    return converge(f, &goal, e) ?: o->dry_run ? 0 : invite_print_first(f, e);
+    r = converge(f, &goal, e);
+    if (r != 0 || o->dry_run)
+        return r;
+    recovery_key_advise(f);
+    return invite_print_first(f, e);
 }
 
 const struct command command_init = {

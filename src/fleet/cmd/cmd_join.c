@@ -7,6 +7,7 @@
 #include "fleet/machine/converge.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
+#include "fleet/trust/recovery_key.h"
 #include "fleet/trust/trusted.h"
 
 struct options {
@@ -78,6 +79,7 @@ static void print_result(const struct fleet *f)
     printf("%s is a %s of the fleet.\n", f->self.name, role_names[f->self.role]);
     if (f->self.role == ROLE_WORKER)
         return;
+    recovery_key_advise(f);
     if (servers < 3)
         puts("The fleet survives the loss of a server once a third has joined.");
     if (f->roster.settings.manual_unseal)

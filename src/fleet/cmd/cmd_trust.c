@@ -6,7 +6,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
 
-#define SUBCOMMANDS "learn|admit|allow|collect|sign|check|apply|audit|machines"
+#define SUBCOMMANDS "learn|admit|allow|collect|sign|check|apply|audit|machines|recovery-key"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -27,7 +27,8 @@ const struct command command_trust = {
     "  check     say whether this machine fits a policy, or why not\n"
     "  apply     give the fleet a signed policy\n"
     "  audit     verify the logs, and list what ran\n"
-    "  machines  list the fleet's machines with their attestations\n",
+    "  machines  list the fleet's machines with their attestations\n"
+    "  recovery-key  print the key of an encrypted disk\n",
     .n_arguments = 1,
     .run = run_unknown,
     .anywhere = true,

@@ -80,6 +80,7 @@ extern const struct command command_trust_check;
 extern const struct command command_trust_collect;
 extern const struct command command_trust_learn;
 extern const struct command command_trust_machines;
+extern const struct command command_trust_recovery_key;
 extern const struct command command_trust_sign;
 extern const struct command command_unseal;
 extern const struct command command_update;

@@ -1,6 +1,7 @@
 #include "fleet/config/files.h"
 
 #include "fleet/client/unit.h"
+#include "fleet/config/measure.h"
 
 static const struct config_service *owner_of(const struct service *file)
 {
@@ -60,6 +61,8 @@ static int repair(struct fleet *f, const void *ctx, struct err *e)
     const char *lines;
     int r = config_wanted_lines(f, service_find(service->file), &lines, e);
 
+    if (r == 0)
+        (void)config_measure(f, service_find(service->file)->path, lines, NULL);
     r = r ?: unit_do(f, UNIT_STOP, service_find(service->name)->unit, UNIT_WAIT_S, e);
     return r ?: config_write_lines(f, service, lines, e);
 }

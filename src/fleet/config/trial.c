@@ -7,6 +7,7 @@
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
 #include "fleet/config/files.h"
+#include "fleet/config/measure.h"
 #include "fleet/machine/standalone.h"
 #include "fleet/update/rolling.h"
 #include "wire/pb/status_overhead.h"
@@ -176,7 +177,8 @@ static int try_lines(struct fleet *f, const struct trial *t, struct err *e)
     const uint64_t deadline_ns =
         clock_mono_ns(&clock_system) + (uint64_t)t->timeout_s * NS_PER_S + SETTLE_NS;
     const char *unit = service_find(t->service->name)->unit, *pid = "";
-    int r = config_write_lines(f, t->service, t->new_lines, e);
+    int r = config_measure(f, service_find(t->service->file)->path, t->new_lines, e)
+                ?: config_write_lines(f, t->service, t->new_lines, e);
 
     r = r ?: unit_do(f, UNIT_RESTART, unit, (unsigned)t->timeout_s, e);
     r = r ?: unit_show(f, unit, "MainPID", &pid, e);
@@ -200,6 +202,7 @@ static int undo(struct fleet *f, const struct trial *t, struct err *e)
     /* A machine that leaves has its files restored and its services stopped by that command. */
     if (r < 0 || f->stage != STAGE_MEMBER)
         return r;
+    (void)config_measure(f, service_find(t->service->file)->path, t->old_lines, NULL);
     r = config_write_lines(f, t->service, t->old_lines, e);
     if (r < 0)
         return r;

@@ -5,6 +5,8 @@
 #include "fleet/client/host.h"
 #include "fleet/client/unit.h"
 #include "fleet/config/files.h"
+#include "fleet/config/measure.h"
+#include "fleet/config/overlay.h"
 #include "fleet/core/balancers.h"
 #include "fleet/pki/cert.h"
 #include "fleet/trust/log_source.h"
@@ -96,8 +98,13 @@ int service_write_settings(struct fleet *f, const struct service *s, const char 
 
     if (target ? stat(target, &st) < 0 : errno != ENOENT)
         return err_set(e, -errno, "look at %s", s->path);
-    return fleet_write_owned(f, target ?: s->path, text, st.st_mode & 0777, st.st_uid, st.st_gid,
-                             e);
+    /* The text keeps the operator's own lines, for which stead must not vouch. */
+    const bool explained = overlay_is_explained(f, target ?: s->path);
+    const int r =
+        fleet_write_owned(f, target ?: s->path, text, st.st_mode & 0777, st.st_uid, st.st_gid, e);
+    if (r == 0 && explained)
+        overlay_remember(f, target ?: s->path, text);
+    return r;
 }
 
 static int check_unit(struct fleet *f, const struct service *s, struct err *e)
@@ -140,6 +147,8 @@ int service_set_up(struct fleet *f, const struct service *s, struct err *e)
 
     /* In this order, no interruption leaves the old process running beside the new file. */
     if (r == 0 && strcmp(v.current, v.merged) != 0) {
+        (void)config_measure(f, s->path, text_copy(&f->a, merge_get_config(slice_str(v.merged))),
+                             NULL);
         r = s->unit ? unit_do(f, UNIT_STOP, s->unit, UNIT_WAIT_S, e) : 0;
         r = r ?: service_write_settings(f, s, v.merged, e);
     }
@@ -203,6 +212,7 @@ int service_take_down(struct fleet *f, const struct service *s, struct err *e)
         r = s->remove_files(f, e);
     if (r < 0 || strcmp(v.current, v.original) == 0)
         return r;
+    (void)config_measure(f, s->path, "", NULL);
     return *v.original || s->unit ? service_write_settings(f, s, v.original, e)
                                   : fleet_remove_file(s->path, e);
 }

@@ -54,6 +54,8 @@ void judge_add(struct judge *j, struct json *list, const struct machine *m, cons
 /* Adds a row for each machine, and their sums. etcd, vault and the locks have been judged before.
  */
 void judge_machines(struct judge *j);
+/* Adds notes about the encrypted disk, and about files that hide those of the release. */
+void judge_os(struct judge *j, struct json *row, const struct report *r);
 bool judge_has_ended_certificates(const struct judge *j, const struct report *r);
 
 /* Does status_clean with a limit of max bytes. */

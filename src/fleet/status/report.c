@@ -12,6 +12,7 @@
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
 #include "fleet/config/files.h"
+#include "fleet/config/overlay.h"
 #include "fleet/core/identity.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/guard.h"
@@ -23,6 +24,8 @@
 #include "fleet/status/apps.h"
 #include "fleet/status/pods.h"
 #include "fleet/status/probe.h"
+#include "fleet/trust/os_files.h"
+#include "fleet/trust/recovery_key.h"
 #include "net/subnet_env.h"
 #include "wire/pb/status_overhead.h"
 #include "fleet/client/cert_cache.h"
@@ -323,6 +326,22 @@ static void observe_services(struct fleet *f, struct facts *facts)
     facts->now_s = fleet_now_s();
 }
 
+static void add_os(struct fleet *f, struct json *report)
+{
+    struct json *hiding = overlay_report(f);
+    struct err e = {0};
+    const char *text;
+    const int r = fleet_read_file(f, OS_DISK_WARNING_FILE, &text, &e);
+
+    if (r != -ENOENT)
+        json_set_cstr(report, "disk_warning",
+                      r < 0 ? json_fmt(&f->a, "%s", e.msg)
+                            : json_str(&f->a, slice_trim(slice_str(text), "\n")));
+    if (hiding)
+        json_set_cstr(report, "hiding", hiding);
+    recovery_key_report(f, report);
+}
+
 enum report_kind { REPORT_PLAIN, REPORT_PROBED, REPORT_PATIENT };
 
 /* Clients and probes fail as a consequence of most other problems, and would then delay the report.
@@ -346,6 +365,7 @@ static struct json *make(struct fleet *f, enum report_kind kind)
     facts.now_s = fleet_now_s();
     struct json *report = facts_report(&f->a, &facts);
     json_set_cstr(report, "config", config_report(f));
+    add_os(f, report);
     struct json *floating = balancer_report(f);
     if (floating)
         json_set_cstr(report, "floating", floating);

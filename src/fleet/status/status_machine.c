@@ -212,6 +212,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     const char *drift = config_describe_drift(j->a, j->in->settings, r->machine, r->json);
     if (drift)
         add_problem(j, row, r->machine, drift, "Type 'stead config apply' on a server.");
+    judge_os(j, row, r);
     judge_reboot(j, r);
     judge_work(j, row, r);
     judge_clock(j, row, r, skew);

@@ -126,8 +126,12 @@ int trust_decide_by(struct fleet *f, const struct tpm_policy *policy, const stru
                     bool invited, struct machine *m, struct err *e)
 {
     const struct applicant who = {proven, invited, fleet_now_s()};
+    const struct machine_tpm old = m->tpm;
     const int r = attestation_decide(policy, &f->roster, &who, m, e);
 
+    /* Periodic quotes are not recorded otherwise. After a failure, the next one pins the volume. */
+    if (m->revision && m->tpm.volume && !old.volume && strcmp(old.ek ?: "", m->tpm.ek) == 0)
+        (void)registry_put_machine(f, m, &(struct err){0});
     n_passed += r == 0 && proven;
     n_refused += r < 0;
     return r;

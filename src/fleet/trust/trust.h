@@ -38,7 +38,8 @@ int trust_fetch_proof(struct fleet *f, const struct machine *m, const char *path
 int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, struct err *e);
 
 /* Calls attestation_decide with the policy that f's settings name. proven is NULL if the machine
- * has shown no proof. It also fails if that policy cannot be read. */
+ * has shown no proof. It also fails if that policy cannot be read. If m was read from etcd, its
+ * first volume is stored there. */
 int trust_decide(struct fleet *f, const struct claim *proven, bool invited, struct machine *m,
                  struct err *e);
 /* The same with what trust_read_policy has given. */

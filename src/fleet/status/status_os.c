@@ -1,0 +1,64 @@
+/* Judges what a machine with a release reports about its data partition. */
+#include "fleet/status/judge.h"
+
+#include "fleet/config/overlay.h"
+
+#define FILES_SHOWN 3 /* They fit on a line or two. */
+
+static void judge_recovery_key(struct judge *j, struct json *row, const struct report *r)
+{
+    if (!json_get(r->json, "recovery_key_deposited"))
+        return;
+    const bool deposited = json_get_bool(r->json, "recovery_key_deposited", false);
+    const char *why = status_clean(j->a, json_get_str(r->json, "recovery_key_problem"));
+    add_member(row, "recovery_key_deposited", json_bool(j->a, deposited));
+    if (!deposited)
+        judge_add(j, j->notes, r->machine,
+                  text_fmt(j->a, "its recovery key is not known to be in vault%s%s",
+                           *why ? ": " : "", why),
+                  "The agent keeps trying. 'stead trust recovery-key' there prints it.");
+}
+
+static void judge_hiding_files(struct judge *j, struct json *row, const struct report *r)
+{
+    const struct json *reported = json_get(r->json, "hiding");
+    const char *text = "";
+
+    if (!reported)
+        return;
+    struct json *hiding = add_member(row, "hiding", json_obj(j->a));
+    struct json *files = add_member(hiding, "files", json_arr(j->a));
+    json_each (file, json_get(reported, "files")) {
+        const char *path = status_clean(j->a, json_get_str(file, "path")),
+                   *kind = status_clean(j->a, json_get_str(file, "kind"));
+        json_add(files, text_object(j->a, "path", path, "kind", kind, NULL));
+        if (files->n <= FILES_SHOWN)
+            text = text_join(j->a, text, ", ", text_fmt(j->a, "%s (%s)", path, kind));
+        if (files->n == HIDING_FILES_MAX)
+            break;
+    }
+    const int64_t count = number(reported, "count");
+    const bool complete = json_get_bool(reported, "complete", false);
+    set_number(j, hiding, "count", count);
+    add_member(hiding, "complete", json_bool(j->a, complete));
+    if (count > FILES_SHOWN)
+        text = text_fmt(j->a, "%s and %" PRId64 " more", text, count - FILES_SHOWN);
+    if (count)
+        judge_add(j, j->notes, r->machine, text_fmt(j->a, "hides files of its release: %s", text),
+                  "Undo that, or move it into the release or 'stead apply'. --json lists more.");
+    if (!complete)
+        judge_add(j, j->notes, r->machine,
+                  "has changed too much in /etc to compare it all with its release", "");
+}
+
+void judge_os(struct judge *j, struct json *row, const struct report *r)
+{
+    const char *warning = status_clean(j->a, json_get_str(r->json, "disk_warning"));
+
+    if (*warning) {
+        set_text(j, row, "disk_warning", warning);
+        judge_add(j, j->notes, r->machine, warning, "");
+    }
+    judge_recovery_key(j, row, r);
+    judge_hiding_files(j, row, r);
+}
