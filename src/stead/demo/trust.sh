@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 #
-# stead-demo-trust: three virtual machines, each with a TPM and the company's key in its firmware, form a fleet by attestation. A
-# fourth with a changed kernel is refused. An update goes round while a client writes, and a changed line of rkt's log is found.
+# stead-demo-trust: four virtual machines, each with a TPM and the company's key in its firmware, form a trusted fleet. Somebody in
+# the data center changes a kernel, steals and swaps disks, and brings back an old release. An update goes round while a client writes.
 # The host is the company's office: it has the key, serves the releases and runs the client. Exit status 0 when every check held.
 #
 # usage: stead demo trust [--keep]
@@ -13,12 +13,15 @@
 source "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/stead-demo-lib"
 
 declare -A ADDRESS=([a]=10.0.0.1 [b]=10.0.0.2 [c]=10.0.0.3 [d]=10.0.0.4)
-FLEET=(a b c)
+FLEET=(a b c) # These are the servers, and d is a worker.
 OLD=2027.1 NEW=2027.2
 WEB=http://10.0.0.254
 PATIENCE=3600 # Seconds to wait for a whole roll-out, in emulation on a busy host.
+DATA_MIB=1537 # Where a disk's data partition begins.
+SECRET='card 4111-1111-1111-1111'
+PROMPT='Recovery key, or Enter'
 
-root_token='' join_line=''
+root_token='' join_line='' key_of_d=''
 
 # ---- commands on a machine, or in the office -------------------------------------------------------
 
@@ -73,12 +76,12 @@ clean_up_more() { vms down; }
 
 # ---- releases and machines -------------------------------------------------------------------------
 
-# make_release NAME
+# make_release NAME GENERATION
 make_release() {
     mkdir -p "$DIR/files/etc"
     echo "This is the release $1." >"$DIR/files/etc/motd"
-    say office "stead update build packages www/$1 --name $1 --key company.key --cert company.pem --files files"
-    vms release "$1" "$DIR/files" 2>&1 | sed -u 's/^/    /'
+    say office "stead update build packages www/$1 --name $1 --key company.key --cert company.pem --files files --encrypt --generation $2"
+    vms release "$1" "$DIR/files" --encrypt --generation "$2" 2>&1 | sed -u 's/^/    /'
 }
 
 # One byte of the kernel's version, in the first boot partition.
@@ -91,15 +94,12 @@ change_kernel() {
 scene_machines() {
     local machine
     title "One command makes a signed release, and four machines get it on their disks"
-    must "the release is made" make_release $OLD
+    must "the release is made" make_release $OLD 1
     say office "stead update disk www/$OLD a.img --hostname a --files files-of-a    # and b, c, d"
     for machine in "${FLEET[@]}" d; do
         must "$machine has its disk" vms disk "$machine" "${ADDRESS[$machine]}" $OLD
     done
-    must "d's kernel is changed" change_kernel d
-    must "d's firmware is reset" vms clear-keys d
-    note "Somebody changes one byte of d's kernel. Its firmware would refuse that, so they also turn Secure Boot off."
-    note "The machines boot. Without KVM, that takes minutes, and their clocks are slowed down to suit."
+    note "The machines boot, and encrypt their disks. Without KVM, that takes minutes, and their clocks are slowed down to suit."
     for machine in "${FLEET[@]}" d; do
         must "$machine starts" vms start "$machine"
     done
@@ -107,6 +107,18 @@ scene_machines() {
         must "$machine boots" vms wait "$machine"
     done
     check "Secure Boot is on" succeeds_with enabled show a "dmesg -t | grep '^secureboot'; findmnt -no SOURCE,FSTYPE,OPTIONS /"
+    check "the disk is encrypted" succeeds_with 'is encrypted' show a 'stead update status'
+}
+
+console_has() { grep -qaE "$2" "$DIR/vms/vm/$1/console"; }
+
+# watch_console MACHINE COMMAND...: runs it, and shows what the initrd says until it asks, gives up or has opened the disk.
+watch_console() {
+    : >"$DIR/vms/vm/$1/console"
+    "${@:2}" && patiently 1 console_has "$1" "$PROMPT|Kernel panic|stead-data: " || return
+    ANSWER=$(tr -d '\r' <"$DIR/vms/vm/$1/console" | grep -aE "^stead|^$PROMPT")
+    say "$1" '(its console)'
+    indent <<<"$ANSWER"
 }
 
 # ---- the policy and the fleet ----------------------------------------------------------------------
@@ -117,61 +129,76 @@ learn() {
     show "$1" "stead trust learn /root/policy.json $2" && silently "$1" 'cat /root/policy.json' && echo "$ANSWER" >"$DIR/vms/policy.json"
 }
 
-# Only the TPM of d is added, not what it has booted.
-list_tpm_of_d() {
-    silently d 'stead trust learn /root/own.json --role server >/dev/null; cat /root/own.json' && python3 -c '
-import json, sys
-with open(sys.argv[1]) as file:
-    policy = json.load(file)
-policy["machines"] += json.load(sys.stdin)["machines"]
-with open(sys.argv[1], "w") as file:
-    json.dump(policy, file, indent=2)' "$DIR/vms/policy.json" <<<"$ANSWER"
-}
+sign_and_send() { show office 'stead trust sign policy.json --key company.key' && silently a 'cat >/root/policy.json' "$(<"$DIR/vms/policy.json")"; }
+sign_and_apply() { sign_and_send && show a 'stead trust apply /root/policy.json'; }
 
-# sign_and_apply [FLAGS]
-sign_and_apply() {
-    show office 'stead trust sign policy.json --key company.key' &&
-        silently a 'cat >/root/policy.json' "$(<"$DIR/vms/policy.json")" && show a "stead trust apply /root/policy.json${1:+ $1}"
-}
-
-# attested_with RELEASE: whether all three are.
-attested_with() { eventually a "[ \$(stead trust machines | grep -c ' $1\$') = ${#FLEET[@]} ]"; }
+# attested_with RELEASE COUNT
+attested_with() { eventually a "[ \$(stead trust machines | grep -c ' $1\$') = $2 ]"; }
 
 scene_policy() {
-    title "A policy lists the company's TPMs and what a good machine has booted"
+    title "A policy lists the company's TPMs, their volumes and what a good machine has booted"
     must "a is learned" learn a "--role server --release $OLD"
     must "b is learned" learn b '--role server'
     must "c is learned" learn c '--role server'
-    must "d's TPM is listed" list_tpm_of_d
-    note "The TPM of d is the company's too, and is listed."
+    must "d is learned" learn d '--role worker'
+    must "the policy is signed" sign_and_send
 }
 
 scene_founding() {
     local machine
-    title "The machines join by a quote of their TPM, without a secret"
+    title "One switch founds the fleet, and the machines join by a quote of their TPM, without a secret"
     for machine in "${FLEET[@]}"; do
         must "locksmithd is quick" silently "$machine" "printf 'LOCKSMITHD_%s_INTERVAL=1s\n' SENTINEL RETRY >>/etc/stead/locksmithd.env"
     done
-    must "a founds the fleet" show a 'stead init --services=locksmith --key-shares=1'
-    root_token=$(sed -n 's/^Initial Root Token: //p' <<<"$ANSWER")
     must "a has the public key" silently a 'cat >/root/company.pub' "$(openssl pkey -in "$DIR/vms/company.key" -pubout)"
-    must "the policy is applied" sign_and_apply '--key /root/company.pub'
+    must "a founds the fleet" show a \
+        'stead init --trusted --policy /root/policy.json --policy-key /root/company.pub --services=flannel,locksmith --key-shares=1'
+    root_token=$(sed -n 's/^Initial Root Token: //p' <<<"$ANSWER")
+    must "the operator logs in" silently a 'stead vault login -no-print -' "$root_token"
     must "there is a line for joining" show a 'stead token --tpm --role server'
     join_line=$(grep -o 'stead join .*' <<<"$ANSWER")
     must "b joins" show b "$join_line"
     must "c joins" show c "$join_line"
-    must "all are attested" attested_with $OLD
+    must "there is a line for workers" silently a 'stead token --tpm'
+    join_line=$(grep -o 'stead join .*' <<<"$ANSWER")
+    must "d joins" show d "$join_line"
+    must "all are attested" attested_with $OLD 4
     show a 'stead trust machines'
+    must "a has a subnet for pods" silently a "ip -br -4 address show flannel-wg | grep -oP '[0-9.]+(?=/)'"
+    check "d reaches it through WireGuard" succeeds_with flannel-wg show d "ip route get $ANSWER; busybox ping -qc 1 -W 30 $ANSWER"
+}
+
+scene_configuration() {
+    title "Status shows a file that hides one of the release"
+    must "root changes a file" show b 'echo changed >/etc/motd'
+    check "status names it" eventually a '{ stead status || true; } | grep /etc/motd'
+    show a 'stead status' || true
 }
 
 scene_refusal() {
-    title "The machine with the changed kernel is refused"
-    check "d cannot join" fails show d "$join_line"
-    check "the refusal names a register" answer_has PCR
-    must "d has the policy" silently d 'cat >/root/policy.json' "$(<"$DIR/vms/policy.json")"
-    check "d does not fit" fails show d 'stead trust check /root/policy.json'
-    check "the boot program differs" answer_has "PCR 4 differs from the release '$OLD'"
+    local read='VAULT_TOKEN=$(stead vault login -method=cert -path=stead -token-only name=d) stead vault kv get -field=card secret/shared/shop'
+    title "A machine with a changed kernel gets no data, and loses its secrets"
+    must "vault has a secret" silently a 'stead vault kv put secret/shared/shop card=-' "$SECRET"
+    check "d reads it" succeeds_with "$SECRET" show d "$read"
+    must "vault has d's recovery key" silently a 'stead trust recovery-key d 2>/dev/null'
+    key_of_d=$ANSWER
+    must "d is turned off" vms poweroff d
+    note "Somebody changes one byte of d's kernel. Its firmware would refuse that, so they also turn Secure Boot off."
+    must "d's kernel is changed" change_kernel d
+    must "d's firmware is reset" vms clear-keys d
+    must "its disk stays locked" succeeds_with 'Secure Boot is off' watch_console d vms start d
+    note "They talk an operator into typing the recovery key."
+    must "the key is typed" vms type d "$key_of_d"
+    must "d boots" vms wait d
+    check "d does not fit the policy" fails show d 'stead trust check /etc/stead/trust/policy.json'
     check "the kernel differs" answer_has .linux
+    must "the hour is shortened" show a 'stead config set suspend-after 2m'
+    must "the servers suspend d" eventually a 'sleep 5; stead trust machines --json | grep suspended'
+    check "status says why" succeeds_with PCR fails show a 'stead status'
+    must "the suspension reaches vault" eventually d "! $read"
+    check "d cannot read the secret" fails show d "$read"
+    must "d is removed" show a 'stead remove --force d; stead config set suspend-after 1h'
+    check "d cannot join again" succeeds_with PCR fails show d "stead leave --force &>/dev/null; $join_line"
     must "d is turned off" vms poweroff d
 }
 
@@ -191,11 +218,10 @@ ETCDCTL=("$HERE/etcdctl" --cacert=ca.pem --cert=shop.pem --key=shop.key --dial-t
     "--endpoints=https://${ADDRESS[a]}:2379,https://${ADDRESS[b]}:2379,https://${ADDRESS[c]}:2379")
 
 start_client() {
-    silently a 'stead vault login -no-print -
-        stead etcdctl user add shop --no-password
+    silently a 'stead etcdctl user add shop --no-password
         stead etcdctl role add shop
         stead etcdctl role grant-permission shop readwrite /orders/ --prefix
-        stead etcdctl user grant-role shop shop' "$root_token" &&
+        stead etcdctl user grant-role shop shop' &&
         silently office 'openssl req -new -newkey ed25519 -nodes -config /dev/null -subj /CN=shop -keyout shop.key 2>/dev/null' &&
         silently a 'stead vault write -field=certificate stead-pki/sign/client common_name=shop ttl=4h csr=- 2>/dev/null' "$ANSWER" &&
         echo "$ANSWER" >"$DIR/vms/shop.pem" &&
@@ -235,7 +261,9 @@ count_lost_writes() {
 
 scene_admission() {
     title "The next release is admitted before any machine has booted it"
-    must "the release is made" make_release $NEW
+    must "c has a secret on its disk" silently c 'cat >/srv/orders; sync' "$SECRET"
+    must "somebody copies c's disk" cp --sparse=always "$DIR/vms/vm/c/disk.img" "$DIR/vms/stolen.img"
+    must "the release is made" make_release $NEW 2
     check "the fleet would not take it yet" fails show a "stead update start $WEB/$NEW"
     check "because of the policy" answer_has policy
     must "it is admitted" show office "stead trust admit policy.json www/$NEW --from www/$OLD --key company.pem"
@@ -249,7 +277,7 @@ scene_update() {
     must "the roll-out starts" show a "stead update start --trial-time 20m $WEB/$NEW"
     must "the roll-out ends" patiently 15 rollout_has_ended
     must "it is done" succeeds_with "is done, and 3 of 3" show a 'stead update status'
-    check "all are attested with the new release" attested_with $NEW
+    check "all are attested with the new release" attested_with $NEW 3
     show a 'stead trust machines'
     check "c has the new files" succeeds_with $NEW show c 'cat /etc/motd /run/stead-os/slot'
     check "the client goes on" patiently 1 has_written $(($(count acknowledged) + 3))
@@ -260,28 +288,70 @@ scene_update() {
     check "no write is lost" answer_is 0
 }
 
-# ---- the log ---------------------------------------------------------------------------------------
+# ---- images and logs -------------------------------------------------------------------------------
 
-scene_log() {
-    local nonce=$SRANDOM$SRANDOM verify
-    verify="stead rkt log verify --key=c.pem --nonce=$nonce log.jsonl"
-    title "rkt logs what ran on c, and the office finds a line that root has changed"
-    must "the log is on" silently c 'cd /root; mkdir -p /etc/rkt/log.d image/bin; cat >/etc/rkt/log.d/log.json; cp /bin/busybox image/bin/
-        stead rkt image build --name=example.com/miner --output=miner.aci image /bin/busybox echo mining' \
-        '{"rktKind": "log", "rktVersion": "v1", "mode": "require"}'
-    must "the office has c's key" silently c 'stead rkt log key 2>/dev/null'
-    echo "$ANSWER" >"$DIR/vms/c.pem"
-    must "a pod runs" show c 'stead rkt run --insecure-options=image --net=none /root/miner.aci'
-    must "the TPM signs the log" show c "stead rkt log anchor --nonce=$nonce"
-    must "the office has a copy" copy_log
-    check "the log is whole, and has the pod" succeeds_with example.com/miner show office "$verify"
-    must "root changes it" show c 'sed -i s/miner/nginx/g /var/lib/rkt-log/log.jsonl'
-    must "the office has a copy" copy_log
-    check "the changed log fails" fails show office "$verify"
-    check "the line is named" answer_has 'line 2 was changed'
+scene_images() {
+    local run='stead rkt run --insecure-options=image --net=none /root/miner.aci' id
+    title "Only the policy's images run"
+    must "d has an image" silently d 'cd /root; mkdir -p image/bin; cp /bin/busybox image/bin/
+        stead rkt image build --name=example.com/miner --output=miner.aci image /bin/busybox echo mining'
+    must "it is refused" succeeds_with 'trust policy' fails show d "$run"
+    id=$(grep -om 1 'sha512-[0-9a-f]\{64\}' <<<"$ANSWER")
+    must "the office allows it" show office "stead trust allow policy.json $id"
+    must "the policy is applied" sign_and_apply
+    must "d has the policy" eventually d "grep $id /etc/stead/trust/policy.json"
+    check "the pod runs" succeeds_with mining show d "$run"
 }
 
-copy_log() { silently c 'cat /var/lib/rkt-log/log.jsonl' && echo "$ANSWER" >"$DIR/vms/log.jsonl"; }
+# The machines' clocks may be slow, so the copies look old from the office.
+scene_audit() {
+    local audit='stead trust audit --max-age 24h logs'
+    title "The office audits a server's copies of the logs, and finds a changed line"
+    must "a copies the logs now" silently a 'stead trust audit --refresh'
+    must "the office gets them" silently a 'tar -cz -C /var/lib/stead-fleet logs | base64'
+    must "the office unpacks them" silently office 'base64 -d | tar -xz' "$ANSWER"
+    check "the logs are whole, and have the pod" succeeds_with example.com/miner show office "$audit"
+    must "somebody changes them" show office 'sed -i s/miner/nginx/g logs/machines/d.*/rkt-*'
+    check "the audit fails" succeeds_with 'was changed' fails show office "$audit | tail -n 3"
+}
+
+# ---- the disk --------------------------------------------------------------------------------------
+
+# boot_c_with FILE: that file of the office becomes c's disk.
+boot_c_with() { vms poweroff c && mv "$DIR/vms/$1" "$DIR/vms/vm/c/disk.img" && watch_console c vms start c; }
+
+scene_stolen_disk() {
+    title "A stolen disk is unreadable"
+    check "its data partition is LUKS" succeeds_with crypto_LUKS show office "blkid -p -o value -s TYPE --offset ${DATA_MIB}M stolen.img"
+    check "the secret is not on it" succeeds_with 0 fails show office "grep -cF '$SECRET' stolen.img"
+    must "c has ended the old release" eventually c 'grep -x 2 /var/lib/stead-update/generation'
+    must "c is turned off" vms poweroff c
+    must "its own disk is taken out" mv "$DIR/vms/vm/c/disk.img" "$DIR/vms/own.img"
+}
+
+scene_ended_release() {
+    title "An ended release does not get its data"
+    note "The stolen copy has the release $OLD, and the key that was sealed for it. It is put into c."
+    check "the TPM refuses" succeeds_with 'counter has revoked' boot_c_with stolen.img
+}
+
+scene_swapped_disk() {
+    title "A changed or swapped disk gives no root and no unsealed vault"
+    note "Somebody writes a plain data partition to c's disk, with their own SSH key for root."
+    must "the disk is changed" silently office "mkdir -p evil/root/.ssh; echo 'ssh-ed25519 AAAA' >evil/root/.ssh/authorized_keys
+        cp --sparse=always own.img evil.img && mke2fs -qF -t ext4 -b 4096 -d evil -E offset=$((DATA_MIB << 20)) evil.img 64M"
+    check "c refuses it" succeeds_with 'belongs to another data partition' boot_c_with evil.img
+    note "Then they try d's encrypted partition, whose recovery key they have seen."
+    must "the partition is swapped" silently office "cp --sparse=always own.img evil.img && truncate -s ${DATA_MIB}M evil.img &&
+        dd if=vm/d/disk.img of=evil.img bs=1M skip=$DATA_MIB seek=$DATA_MIB conv=sparse && sfdisk -d own.img | sfdisk -q evil.img"
+    must "it stays locked" succeeds_with 'stays locked' boot_c_with evil.img
+    check "its key does not help" succeeds_with 'belongs to another data partition' watch_console c vms type c "$key_of_d"
+    note "With its own disk, c comes back by itself."
+    must "the TPM opens the disk" succeeds_with 'stead-data: ' boot_c_with own.img
+    must "c boots" vms wait c
+    check "its vault is unsealed" eventually c 'stead vault status'
+    check "it has its files" succeeds_with "$SECRET" show c 'cat /srv/orders'
+}
 
 # ---- all of it -------------------------------------------------------------------------------------
 
@@ -298,10 +368,15 @@ main() {
     scene_machines
     scene_policy
     scene_founding
+    scene_configuration
+    scene_images
+    scene_audit
     scene_refusal
     scene_admission
     scene_update
-    scene_log
+    scene_stolen_disk
+    scene_ended_release
+    scene_swapped_disk
     finish
 }
 
