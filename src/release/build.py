@@ -23,8 +23,9 @@ BLOCK = 4096
 STUB = "usr/lib/systemd/boot/efi/linuxx64.efi.stub"
 # No failure may end in a shell or a halt, and systemd must not mount partitions that it finds.
 COMMAND_LINE = "panic=10 systemd.crash_reboot systemd.gpt_auto=0"
-# Credentials from the firmware or a hypervisor can set root's password, and nothing measures them.
-COMMAND_LINE_ENCRYPTED = "systemd.import_credentials=no"
+# Credentials from the firmware or a hypervisor can set root's password, and nothing measures them. With `gpt`, the kernel uses the
+# second partition table if a power cut during a conversion has torn the first.
+COMMAND_LINE_ENCRYPTED = "systemd.import_credentials=no gpt"
 COMMAND_LINE_MAX = 1800  # The kernel cuts it off at 2047 bytes, and the root's hash comes last.
 
 

@@ -7,7 +7,9 @@ import subprocess
 import uuid
 
 import pytest
+from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from harness.releases import Signer, store
 from harness.ring import program
@@ -17,6 +19,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0 or not os.p
 MIB = 1 << 20
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 PARTITIONS = ("boot-a", "root-a", "boot-b", "root-b", "data")
+STRACE = ("env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-f", "-o/dev/null")
 SECRET = b"the orders of the shop " * 50000
 # A container's kernel may lack the device mapper. This stands in for it, and decrypts only the first block.
 DMSETUP = """#!/usr/bin/python3
@@ -151,14 +154,28 @@ def test_a_trial_can_fall_back_and_the_boot_after_it_converts(armed):
     assert "not in the state that the key is bound to" in m.run("unlock").stdout
 
 
+def test_a_trial_shows_a_tpm_that_cannot_seal(armed):
+    armed.tpm.tool("changeauth", "-c", "owner", "password")
+    assert armed.boot("1", "b") == "plain" and "asks for a password" in (armed.os / "obstacle").read_text()
+    assert not (armed.os / "recovery-key").exists()
+
+
+def test_a_bad_sector_prevents_a_conversion_and_an_odd_size_does_not(kept):
+    m = kept
+    tool("sfdisk", "--no-reread", "-N5", m.loop, input=f",{len(m.plain) // 512 + 3}".encode())
+    m.power_on("1", "b")
+    done = m.run("unlock", prefix=(*STRACE, "-P", f"{m.loop}p5", "-einject=read:error=EIO:when=5"))
+    assert done.returncode == 0 and "sector that cannot be read" in (m.os / "obstacle").read_text()
+    assert m.boot("1", "b") == "open" and m.decrypted() == m.plain
+
+
 @pytest.mark.parametrize("call", ["wait4", "fsync"])
 def test_a_conversion_goes_on_after_being_killed_at_each_step(kept, call):
     """Each boot gets one step further. With fsync, the steps are those of cryptsetup and sfdisk."""
     m = kept
     for step in range(1, 30):
         m.power_on("1", "b")
-        m.run("unlock", prefix=("env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-f", "-o/dev/null", f"-etrace={call}",
-                                f"-einject={call}:signal=KILL:when={step}"))
+        m.run("unlock", prefix=(*STRACE, f"-etrace={call}", f"-einject={call}:signal=KILL:when={step}"))
         if (m.os / "volume").exists():
             break
     assert step > 4 and m.boot("1", "b") == "open", m.console
@@ -185,8 +202,10 @@ def test_a_higher_generation_ends_the_lower_ones_even_with_their_header(m):
     assert m.boot("1.1", "a") == "open"
     m.update("keep")
     assert (m.boot("1", "b"), m.boot("1.1", "a")) == ("open", "open")
+    m.tpm.measure(11, b"a phase of the running system")
     m.update("install", m.release("2"))
     old = m.header()
+    assert m.boot("1.1", "b") == "open" and "measured another release" in m.run("keep").stdout
     assert (m.boot("1", "b"), m.boot("1.1", "a"), m.boot("2", "b")) == ("locked", "open", "open")
     m.update("keep")
     assert "The other slot has none" in m.update("status") and "--generation 2" in m.run("install", m.release("1.1")).stdout
@@ -209,6 +228,9 @@ def test_the_recovery_key_survives_a_missing_and_a_new_tpm(m):
     m.update("keep")
     assert "Warning" not in m.update("status")
     assert m.boot("1", "b") == "open" and m.tpm.pcr(14).hex() == volume
+    # Stored volumes and policies depend on this derivation.
+    digest = HKDF(hashes.SHA256(), 32, b"stead-data", b"pcr").derive(bytes.fromhex(key.replace("-", "")))
+    assert volume == hashlib.sha256(bytes(32) + digest).hexdigest()
 
 
 def test_a_recovery_without_secure_boot_seals_nothing(m):

@@ -101,6 +101,7 @@ def test_with_integrity_a_changed_block_cannot_be_read(m):
     assert m.sh("""modprobe loop; cp /run/stead-os/data /tmp/copy; cryptsetup open /tmp/copy copy </run/stead-os/recovery-key
                    blkid -p -o value -s LABEL /dev/mapper/copy""") == "stead-data"
     m.reboot()
+    assert "with integrity protection" in m.sh("stead update status")
     last = "tail -c 8M /dev/mapper/stead-data"
     assert m.sh(f"{last} | wc -c") == str(8 * MIB)
     disk(m, 1795 * MIB, b"changed")

@@ -43,9 +43,10 @@ static int describe_self(struct fleet *f, struct json **ret, struct err *e)
     if (!u.running.generation)
         return 0;
     const char *warning = "";
-    r = fleet_read_file(f, DISK_WARNING, &warning, e);
+    r = fleet_read_file(f, OS_DISK_WARNING_FILE, &warning, e);
     json_set_cstr(*ret, "generation", json_i64(&f->a, u.running.generation));
-    json_set_cstr(*ret, "encrypted", json_bool(&f->a, access(DISK_VOLUME, F_OK) == 0));
+    json_set_cstr(*ret, "encrypted", json_bool(&f->a, access(OS_VOLUME_FILE, F_OK) == 0));
+    json_set_cstr(*ret, "integrity", json_bool(&f->a, access(DISK_TAGS, F_OK) == 0));
     if (r == 0)
         json_set_cstr(*ret, "warning", json_str(&f->a, slice_trim(slice_str(warning), "\n")));
     return r == -ENOENT ? 0 : r;
@@ -59,7 +60,8 @@ static void print_self(struct arena *a, const struct json *self)
     printf("This machine runs the release '%s' from slot %s. The other slot has %s.\n", p.release,
            text_member(a, self, "slot"), *other ? text_fmt(a, "'%s'", other) : "none");
     if (json_get_bool(self, "encrypted", false))
-        printf("Its data partition is encrypted, and the release has generation %" PRId64 ".\n",
+        printf("Its data partition is encrypted%s, and the release has generation %" PRId64 ".\n",
+               json_get_bool(self, "integrity", false) ? " with integrity protection" : "",
                json_get_i64(self, "generation", 0));
     if (json_get(self, "warning"))
         printf("Warning: %s\n", text_member(a, self, "warning"));

@@ -4,12 +4,10 @@
 #include "fleet/disk/disk.h"
 #include "fleet/trust/prover.h"
 #include "fleet/update/updater.h"
-#include "tpm/counter.h"
 
 #define NEW_HEADER DISK_FILE("header")
 /* Then the process dies and the machine reboots, which ends a trial and cures a passing fault. */
 #define PROMPT_S 300
-#define NO_TPM   "the firmware has found no TPM 2.0"
 
 struct unlock {
     struct fleet *f;
@@ -42,7 +40,7 @@ static int make_key(struct unlock *u, struct err *e)
 
 static int create(struct unlock *u, struct err *e)
 {
-    int r = disk_check_boot(u->tpm, e) ?: make_key(u, e);
+    int r = disk_check_boot(e) ?: make_key(u, e);
 
     if (r < 0)
         return r;
@@ -51,8 +49,8 @@ static int create(struct unlock *u, struct err *e)
     return r ?: disk_erase_first_files(e) ?: disk_bind(u->tpm, &u->secret.key, e);
 }
 
-/* An older release could not read the result, so this waits until the other slot is empty. Returns
- * -EAGAIN until then. */
+/* An older release could not read the result, so this waits until the other slot is empty. Until
+ * then it rehearses the sealing, so that a trial shows an unfit TPM, and returns -EAGAIN. */
 static int begin_conversion(struct unlock *u, struct err *e)
 {
     uint64_t root_size = 0;
@@ -66,12 +64,13 @@ static int begin_conversion(struct unlock *u, struct err *e)
         releases += r == 0;
         root_size = MAX(root_size, release.generation ? release.images[IMAGE_ROOT].size : 0);
     }
-    int r = disk_check_boot(u->tpm, e) ?: disk_check_room(u->f, root_size, e);
-    if (r < 0 || releases != 1)
-        return r ?: -EAGAIN;
+    int r = disk_check_boot(e) ?: disk_check_room(u->f, root_size, e);
     u->secret.converting = true;
-    r = make_key(u, e) ?: disk_make_header(u->f, &u->secret.key, NEW_HEADER, e);
-    r = r ?: seal(u, NEW_HEADER, e) ?: disk_attach_header(u->f, NEW_HEADER, e);
+    r = r ?: make_key(u, e) ?: disk_make_header(u->f, &u->secret.key, NEW_HEADER, e);
+    r = r ?: seal(u, NEW_HEADER, e) ?: releases == 1 ? 0 : -EAGAIN;
+    if (r == 0)
+        say("checking that all of the data partition can be read");
+    r = r ?: disk_check_sectors(e) ?: disk_attach_header(u->f, NEW_HEADER, e);
     (void)unlink(NEW_HEADER);
     return r;
 }
@@ -84,12 +83,12 @@ static int stay_plain(struct unlock *u, const char *obstacle, struct err *e)
                  : "the data partition will be encrypted at the first reboot after this release "
                    "has been kept";
     uint8_t value[SHA256_BYTES];
-    int r = disk_measure(u->tpm, NULL, value, e) ?: fleet_remove_file(DISK_RECOVERY_KEY, e);
+    int r = disk_measure(u->tpm, NULL, value, e) ?: fleet_remove_file(OS_RECOVERY_KEY_FILE, e);
 
     say(warning);
     if (r == 0 && obstacle)
         r = write_line(u->f, DISK_OBSTACLE, warning, e);
-    return r ?: write_line(u->f, DISK_WARNING, warning, e);
+    return r ?: write_line(u->f, OS_DISK_WARNING_FILE, warning, e);
 }
 
 /* The service seals the key again, after the initrd has seen that the release was not ended. */
@@ -116,7 +115,7 @@ static int recover(struct unlock *u, const char *reason, struct err *e)
     if (r == 0 && u->tpm)
         r = disk_check_binding(u->tpm, key, &(bool){false}, e);
     r = r ?: disk_publish_key(u->f, key, e) ?: write_line(u->f, DISK_RECOVERED, "", e);
-    return r ?: write_line(u->f, DISK_WARNING, warning, e);
+    return r ?: write_line(u->f, OS_DISK_WARNING_FILE, warning, e);
 }
 
 static int open_encrypted(struct unlock *u, struct err *e)
@@ -125,7 +124,7 @@ static int open_encrypted(struct unlock *u, struct err *e)
     bool bound = false;
 
     if (!u->tpm || disk_unseal(u->f, u->tpm, DISK_DATA, &u->secret, e) < 0)
-        return recover(u, text_fmt(&u->f->a, "%s", u->tpm ? e->msg : NO_TPM), e);
+        return recover(u, text_fmt(&u->f->a, "%s", u->tpm ? e->msg : DISK_NO_TPM), e);
     int r = disk_check_binding(u->tpm, key, &bound, e) ?: disk_publish_key(u->f, key, e);
     if (r == 0 && u->secret.converting) {
         say("encrypting the data partition; a power cut does no harm");
@@ -145,12 +144,14 @@ static int unlock(struct unlock *u, struct err *e)
 
     if (r == 0 && content != DISK_ENCRYPTED)
         r = u->tpm ? disk_check_binding(u->tpm, NULL, &(bool){false}, e)
-                   : err_say(e, ERR_CONFIG, "this release encrypts the disk, but " NO_TPM);
+                   : err_say(e, ERR_CONFIG, "this release encrypts the disk, but " DISK_NO_TPM);
     if (r == 0 && content == DISK_PLAIN && (r = begin_conversion(u, e)) < 0)
         return stay_plain(u, r == -EAGAIN ? NULL : e->msg, e);
     r = r ?: content == DISK_NEW ? create(u, e) : open_encrypted(u, e);
     r = r ?: disk_measure(u->tpm, &u->secret.key, value, e);
-    return r ?: write_line(u->f, DISK_VOLUME, text_hex(&u->f->a, slice_of(value, sizeof value)), e);
+    return r
+               ?: write_line(u->f, OS_VOLUME_FILE,
+                             text_hex(&u->f->a, slice_of(value, sizeof value)), e);
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
@@ -160,8 +161,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (access(DISK_FILE("locked"), F_OK) < 0)
         return err_say(e, ERR_CONFIG, "only the initrd of a release runs this command");
     /* A TPM that came back later in this boot would still give its key to anybody. */
-    if (disk_boot_has_tpm() && (tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e) < 0 ||
-                                tpm_reset_count(tpm, &(uint32_t){0}, e) < 0))
+    if (disk_boot_has_tpm() &&
+        (tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e) < 0 || disk_save_pcrs(tpm, e) < 0))
         return err_wrap(e, e->code,
                         "to boot with the recovery key, disable the failing TPM in the firmware");
     return unlock(&(struct unlock){f, tpm}, e) ?: fleet_remove_file(DISK_FILE("locked"), e);

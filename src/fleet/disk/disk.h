@@ -12,13 +12,12 @@
 
 #include "fleet/disk/key.h"
 #include "fleet/fleet.h"
+#include "fleet/trust/os_files.h"
 #include "tpm/device.h"
 
-#define DISK_FILE(name)   "/run/stead-os/" name
-#define DISK_DATA         DISK_FILE("data")
-#define DISK_RECOVERY_KEY DISK_FILE("recovery-key")
-#define DISK_VOLUME       DISK_FILE("volume")
-#define DISK_WARNING      DISK_FILE("disk-warning")
+#define DISK_FILE(name) OS_RUN_DIR "/" name
+#define DISK_DATA       DISK_FILE("data")
+#define DISK_TAGS       "/dev/mapper/stead-data-tags" /* It exists with integrity protection. */
 /* This boot needed the recovery key, which has not been sealed again yet. */
 #define DISK_RECOVERED DISK_FILE("recovered")
 /* It has the reason why this machine's plain partition cannot be converted. */
@@ -26,7 +25,6 @@
 
 #define DISK_MIB          ((uint64_t)1024 * 1024)
 #define DISK_HEADER_BYTES (16 * DISK_MIB)
-#define DISK_PCR_VOLUME   14
 
 /* --- volume.c --- */
 
@@ -40,7 +38,7 @@ int disk_read(const char *path, uint64_t offset, void *out, size_t n, struct err
 /* The bytes are durable when it returns. */
 int disk_write(const char *path, uint64_t offset, struct slice bytes, struct err *e);
 int disk_probe(enum disk_content *ret, struct err *e);
-/* Writes DISK_RECOVERY_KEY, which the functions below that run cryptsetup need. */
+/* Writes OS_RECOVERY_KEY_FILE, which the functions below that run cryptsetup need. */
 int disk_publish_key(struct fleet *f, const struct disk_key *key, struct err *e);
 /* Maps the volume as /dev/mapper/stead-data. Returns ERR_NOT_TRUSTED if the key reveals no file
  * system, and the volume is then closed. */
@@ -55,6 +53,8 @@ int disk_erase_first_files(struct err *e);
 int disk_check_room(struct fleet *f, uint64_t root_size, struct err *e);
 /* Writes a header for the DISK_PLAIN partition to a new file. */
 int disk_make_header(struct fleet *f, const struct disk_key *key, const char *path, struct err *e);
+/* Reads the whole partition, because a bad sector would stop a conversion halfway. */
+int disk_check_sectors(struct err *e);
 /* Puts that header before the file system. One write of the partition table makes the partition
  * DISK_ENCRYPTED, though all its data are still plain. */
 int disk_attach_header(struct fleet *f, const char *path, struct err *e);
@@ -69,10 +69,17 @@ struct disk_secret {
     bool converting;
 };
 
+#define DISK_NO_TPM "the firmware has found no TPM 2.0"
+
 /* Whether the firmware has given this boot a TPM. */
 bool disk_boot_has_tpm(void);
+/* Stores the PCRs as the initrd finds them. The functions below use these values, because the
+ * running system may extend a register. */
+int disk_save_pcrs(struct tpm *tpm, struct err *e);
+/* Returns ERR_NOT_TRUSTED if a TPM has measured another release than that with this PCR 11. */
+int disk_check_release(const uint8_t pcr[SHA256_BYTES], struct err *e);
 /* Returns ERR_CONFIG unless the PCRs of this boot prove that a signed release runs. */
-int disk_check_boot(struct tpm *tpm, struct err *e);
+int disk_check_boot(struct err *e);
 /* Stores the secret in the header at path, sealed for the running release, and for the release with
  * that value of PCR 11 unless it is NULL. All that was sealed earlier becomes useless. */
 int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
@@ -80,7 +87,7 @@ int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct d
 /* It works only before disk_measure. */
 int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_secret *ret,
                 struct err *e);
-/* Extends DISK_PCR_VOLUME for the volume with that key, or for a plain partition with NULL, and
+/* Extends TPM_PCR_VOLUME for the volume with that key, or for a plain partition with NULL, and
  * gives the register's value. A tpm of NULL only computes the value. */
 int disk_measure(struct tpm *tpm, const struct disk_key *key, uint8_t ret[SHA256_BYTES],
                  struct err *e);

@@ -1,6 +1,7 @@
 #include "fleet/disk/key.h"
 
 #include "base/hex.h"
+#include "tpm/pcr.h"
 
 const char *disk_key_format(const struct disk_key *key, char out[DISK_KEY_CHARS + 1])
 {
@@ -30,4 +31,15 @@ void disk_key_derive(const struct disk_key *key, const char *purpose, uint8_t *o
 {
     hkdf_sha256(slice_of(key->bytes, sizeof key->bytes), slice_str("stead-data"),
                 slice_str(purpose), out, n);
+}
+
+void disk_key_measurement(const struct disk_key *key, uint8_t ret_digest[SHA256_BYTES],
+                          uint8_t ret_value[SHA256_BYTES])
+{
+    if (key)
+        disk_key_derive(key, "pcr", ret_digest, SHA256_BYTES);
+    else
+        sha256(slice_str("plain"), ret_digest);
+    memset(ret_value, 0, SHA256_BYTES);
+    tpm_pcr_extend(ret_value, ret_digest);
 }

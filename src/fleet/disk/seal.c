@@ -1,5 +1,6 @@
 #include "tpm/seal.h"
 
+#include "base/file.h"
 #include "fleet/disk/disk.h"
 #include "fleet/trust/prover.h"
 #include "fleet/update/release.h"
@@ -13,7 +14,7 @@
 /* The stub extends 12 and 13 by whatever it adds to a release, so they must be zero, as must 14. */
 #define PCRS_READ   (1U << PCR_SECURE_BOOT | 1U << PCR_KERNEL_IMAGE)
 #define PCRS_ADDED  (1U << 12 | 1U << 13)
-#define PCRS_SEALED (PCRS_READ | PCRS_ADDED | 1U << DISK_PCR_VOLUME)
+#define PCRS_SEALED (PCRS_READ | PCRS_ADDED | 1U << TPM_PCR_VOLUME)
 
 /* LUKS2 takes no token during a conversion, so the sealed keys lie behind its key slots. The copies
  * are written in turn, and a power cut spoils at most one. */
@@ -21,6 +22,7 @@
 #define SEALED_BYTES  4096
 #define SEALED_COPIES 2
 
+#define SAVED_PCRS    DISK_FILE("pcrs")
 #define SECURE_BOOT   DISK_FILE("efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
 #define STUB_MEASURED DISK_FILE("efivars/StubPcrKernelImage-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f")
 
@@ -29,7 +31,37 @@ bool disk_boot_has_tpm(void)
     return access(STUB_MEASURED, F_OK) == 0 || errno != ENOENT;
 }
 
-int disk_check_boot(struct tpm *tpm, struct err *e)
+int disk_save_pcrs(struct tpm *tpm, struct err *e)
+{
+    struct tpm_pcrs pcrs;
+    int r = tpm_read_pcrs(tpm, PCRS_READ | PCRS_ADDED, &pcrs, e);
+
+    if (r == 0 && (r = file_write(AT_FDCWD, SAVED_PCRS, slice_of(&pcrs, sizeof pcrs), 0400)) < 0)
+        return err_set(e, r, "write " SAVED_PCRS);
+    return r;
+}
+
+static int load_pcrs(struct tpm_pcrs *ret, struct err *e)
+{
+    *ret = (struct tpm_pcrs){0};
+    return disk_boot_has_tpm() ? disk_read(SAVED_PCRS, 0, ret, sizeof *ret, e)
+                               : err_say(e, ERR_CONFIG, DISK_NO_TPM);
+}
+
+int disk_check_release(const uint8_t pcr[SHA256_BYTES], struct err *e)
+{
+    struct tpm_pcrs pcrs;
+
+    if (!disk_boot_has_tpm())
+        return 0;
+    const int r = load_pcrs(&pcrs, e);
+    if (r == 0 && memcmp(pcrs.value[PCR_KERNEL_IMAGE], pcr, SHA256_BYTES) != 0)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the TPM has measured another release than the slot's manifest describes");
+    return r;
+}
+
+int disk_check_boot(struct err *e)
 {
     uint8_t variable[5] = {0}; /* Four bytes of attributes come first. */
     struct tpm_pcrs pcrs;
@@ -37,11 +69,12 @@ int disk_check_boot(struct tpm *tpm, struct err *e)
 
     if (r == -ENOENT || (r == 0 && variable[4] != 1))
         return err_say(e, ERR_CONFIG, "Secure Boot is off; enable it in the firmware's settings");
-    r = r ?: tpm_read_pcrs(tpm, PCRS_READ | PCRS_ADDED, &pcrs, e);
+    r = r ?: load_pcrs(&pcrs, e);
     if (r == 0 && tpm_pcrs_measured(&pcrs) & PCRS_ADDED)
-        return err_say(e, ERR_CONFIG,
-                       "the boot partition or the firmware has added a command line, credentials "
-                       "or extensions to the release");
+        return err_say(
+            e, ERR_CONFIG,
+            "the boot partition or the firmware has added a command line, credentials "
+            "or extensions to the release; the partition must hold only EFI/BOOT/BOOTX64.EFI");
     return r ?: tpm_pcrs_check_measured(&pcrs, PCRS_READ, e);
 }
 
@@ -51,10 +84,10 @@ static const char *hex_of(struct fleet *f, const struct tpm_state *state, unsign
 }
 
 /* Gives the state in which the running release's initrd unseals. */
-static int read_state(struct tpm *tpm, struct tpm_state *ret, struct err *e)
+static int read_state(struct tpm_state *ret, struct err *e)
 {
     *ret = (struct tpm_state){.counter = COUNTER_INDEX};
-    const int r = disk_check_boot(tpm, e) ?: tpm_read_pcrs(tpm, PCRS_READ, &ret->pcrs, e);
+    const int r = disk_check_boot(e) ?: load_pcrs(&ret->pcrs, e);
 
     ret->pcrs.mask = PCRS_SEALED;
     return r;
@@ -82,8 +115,7 @@ int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct d
     struct json *keys = json_obj(&f->a);
     char block[SEALED_BYTES] = {0};
     struct tpm_state state;
-    int r =
-        read_state(tpm, &state, e) ?: tpm_counter_read(tpm, COUNTER_INDEX, &state.counter_max, e);
+    int r = read_state(&state, e) ?: tpm_counter_read(tpm, COUNTER_INDEX, &state.counter_max, e);
 
     /* The new keys work both before and after the increment, and the old ones only before it. */
     state.counter_max++;
@@ -137,7 +169,7 @@ int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_
 {
     char block[SEALED_BYTES];
     struct tpm_state state;
-    int r = read_state(tpm, &state, e);
+    int r = read_state(&state, e);
 
     if (r < 0)
         return r;
@@ -151,19 +183,13 @@ int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_
     return r;
 }
 
-/* The digest is secret, so no system without the key can give the register this value. */
 int disk_measure(struct tpm *tpm, const struct disk_key *key, uint8_t ret[SHA256_BYTES],
                  struct err *e)
 {
     uint8_t digest[SHA256_BYTES];
 
-    if (key)
-        disk_key_derive(key, "pcr", digest, sizeof digest);
-    else
-        sha256(slice_str("plain"), digest);
-    memset(ret, 0, SHA256_BYTES);
-    tpm_pcr_extend(ret, digest);
-    return tpm ? tpm_extend_pcr(tpm, DISK_PCR_VOLUME, digest, e) : 0;
+    disk_key_measurement(key, digest, ret);
+    return tpm ? tpm_extend_pcr(tpm, TPM_PCR_VOLUME, digest, e) : 0;
 }
 
 int disk_check_binding(struct tpm *tpm, const struct disk_key *key, bool *ret_bound, struct err *e)
@@ -199,11 +225,11 @@ int disk_reseal(struct fleet *f, const uint8_t *next_release, struct err *e)
     cleanup_tpm struct tpm *tpm = NULL;
     struct disk_secret secret = {0};
     char text[DISK_KEY_CHARS];
-    int r = disk_read(DISK_RECOVERY_KEY, 0, text, sizeof text, e);
+    int r = disk_read(OS_RECOVERY_KEY_FILE, 0, text, sizeof text, e);
 
     if (r == 0 && !disk_key_parse(slice_of(text, sizeof text), &secret.key))
-        r = err_say(e, ERR_CONFIG, DISK_RECOVERY_KEY " is damaged");
-    r = r ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
+        r = err_say(e, ERR_CONFIG, OS_RECOVERY_KEY_FILE " is damaged");
+    r = r ?: disk_check_boot(e) ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
     r = r ?: disk_bind(tpm, &secret.key, e) ?: disk_seal(f, tpm, DISK_DATA, &secret, next_release, e);
     explicit_bzero(text, sizeof text);
     explicit_bzero(&secret, sizeof secret);

@@ -11,6 +11,7 @@
 #define WHOLE_DISK  DISK_FILE("disk")
 #define ROOT_B      DISK_FILE("root-b")
 #define VOLUME_KEY  DISK_FILE("volume-key")
+#define STAND_IN    DISK_FILE("stand-in")
 #define MOUNT_POINT DISK_FILE("new")
 #define SECTOR      512
 
@@ -19,7 +20,7 @@
 #define FIRST_FILES_INTEGRITY FIRST_FILES "integrity\n"
 
 /* The passphrase is the recovery key without its newline. It is random, and needs no stretching. */
-#define PASSPHRASE "--batch-mode", "--key-file", DISK_RECOVERY_KEY, "--keyfile-size=39"
+#define PASSPHRASE "--batch-mode", "--key-file", OS_RECOVERY_KEY_FILE, "--keyfile-size=39"
 #define FORMAT                                                                                     \
     PASSPHRASE, "--type=luks2", "--cipher=aes-xts-plain64", "--key-size=512",                      \
         "--sector-size=4096", "--offset=32768", "--luks2-keyslots-size=14M", "--pbkdf=pbkdf2",     \
@@ -111,7 +112,7 @@ int disk_publish_key(struct fleet *f, const struct disk_key *key, struct err *e)
 {
     char text[DISK_KEY_CHARS + 1];
 
-    return fleet_write_file(f, DISK_RECOVERY_KEY,
+    return fleet_write_file(f, OS_RECOVERY_KEY_FILE,
                             text_fmt(&f->a, "%s\n", disk_key_format(key, text)), 0400, NULL, e);
 }
 
@@ -149,7 +150,7 @@ static int map(struct fleet *f, const struct disk_key *key, const struct mode **
     sectors = (sectors - offset) / 8 * 8;
     if (r == 0 && *ret == &xts_hmac) {
         sectors = get_le64(super + 16);
-        below = "/dev/mapper/" NAME "-tags 0 2 integrity:32:aead";
+        below = DISK_TAGS " 0 2 integrity:32:aead";
         r = run(WORDS("dmsetup", "create", (NAME "-tags")),
                 text_fmt(&f->a,
                          "0 %" PRIu64 " integrity " DISK_DATA " %" PRIu64
@@ -273,15 +274,34 @@ int disk_check_room(struct fleet *f, uint64_t root_size, struct err *e)
     return r;
 }
 
+static int resize_file(const char *path, uint64_t size, struct err *e)
+{
+    cleanup_close int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+
+    return fd < 0 || ftruncate(fd, (off_t)size) < 0 ? err_set(e, -errno, "write %s", path) : 0;
+}
+
+/* A header does not record the size of its device, so an empty file stands in for the partition,
+ * which cryptsetup might refuse in its present size. */
 int disk_make_header(struct fleet *f, const struct disk_key *key, const char *path, struct err *e)
 {
-    /* The default, checksums, would not survive a block that was written in part. */
-    const int r = run_format(WORDS("cryptsetup", "reencrypt", "--encrypt", "--init-only", FORMAT,
-                                   "--resilience=journal", "--header", path, DISK_DATA),
-                             volume_key(f, key, &xts), e);
+    int r = resize_file(STAND_IN, 4 * DISK_HEADER_BYTES, e);
 
-    return r == 0 && truncate(path, DISK_HEADER_BYTES) < 0 ? err_set(e, -errno, "write %s", path)
-                                                           : r;
+    /* The default, checksums, would not survive a block that was written in part. */
+    r = r
+            ?: run_format(WORDS("cryptsetup", "reencrypt", "--encrypt", "--init-only", FORMAT,
+                                "--resilience=journal", "--header", path, STAND_IN),
+                          volume_key(f, key, &xts), e);
+    (void)unlink(STAND_IN);
+    return r ?: resize_file(path, DISK_HEADER_BYTES, e);
+}
+
+int disk_check_sectors(struct err *e)
+{
+    const int r =
+        run(WORDS("dd", ("if=" DISK_DATA), "of=/dev/null", "bs=4M", "status=progress"), "", e);
+
+    return r < 0 ? err_wrap(e, r, "the disk has a sector that cannot be read") : 0;
 }
 
 /* sfdisk would round a size that has a unit, so both numbers are in the disk's own blocks. */

@@ -1,6 +1,7 @@
 #include "fleet/trust/attestation.h"
 
 #include "base/hex.h"
+#include "fleet/disk/key.h"
 #include "tpm/credential.h"
 
 #define PCR_BYTES ((size_t)__builtin_popcount(TPM_POLICY_PCRS) * SHA256_BYTES)
@@ -13,6 +14,11 @@ int claim_identify(struct arena *a, struct claim *c, struct err *e)
         return ERR_USAGE;
     sha256(pkey_der(a, key, PKEY_SPKI), c->ek_hash);
     c->ek_text = text_hex(a, slice_of(c->ek_hash, sizeof c->ek_hash));
+    /* These two values show a plain partition, whatever the machine says. */
+    uint8_t digest[SHA256_BYTES], plain[SHA256_BYTES];
+    disk_key_measurement(NULL, digest, plain);
+    c->encrypted &= tpm_pcrs_measured(&c->pcrs) >> TPM_PCR_VOLUME & 1 &&
+                    memcmp(c->pcrs.value[TPM_PCR_VOLUME], plain, sizeof plain) != 0;
     c->volume = text_hex(a, slice_of(c->pcrs.value[TPM_PCR_VOLUME], SHA256_BYTES));
     return 0;
 }

@@ -8,8 +8,8 @@
 /* These two exist only with an encrypted data partition. Each is one line. */
 #define OS_VOLUME_FILE       OS_RUN_DIR "/volume" /* The value of TPM_PCR_VOLUME in hexadecimal. */
 #define OS_RECOVERY_KEY_FILE OS_RUN_DIR "/recovery-key"
-#define OS_DISK_WARNING_FILE OS_RUN_DIR "/disk-warning" /* It is optional, and has one sentence.   \
-                                                         */
+/* It is optional, and has one sentence. */
+#define OS_DISK_WARNING_FILE OS_RUN_DIR "/disk-warning"
 /* The two layers of the overlay at /etc. */
 #define OS_RELEASE_ETC OS_RUN_DIR "/release-etc"
 #define OS_UPPER_ETC   "/var/lib/stead-os/etc"

@@ -5,10 +5,10 @@
 #include "fleet/client/api.h"
 #include "fleet/client/vault.h"
 #include "fleet/cluster/access.h"
+#include "fleet/disk/key.h"
 #include "fleet/trust/os_files.h"
 
 #define DEPOSIT_FILE RUN_DIR "/deposit.json"
-#define KEY_CHARS    39 /* It has eight groups of four digits. */
 /* Each installation under a name adds a key, and no machine may fill vault. */
 #define KEYS_PER_NAME_MAX 64
 #define RECHECK_S         3600 /* vault may have been restored from an older backup. */
@@ -68,7 +68,7 @@ int recovery_key_serve(struct fleet *f, const struct machine *m, const struct js
     bool found = false;
 
     if (!consists_of(volume, (size_t)2 * SHA256_BYTES, "0123456789abcdef") ||
-        (json_get(body, "key") && !consists_of(key, KEY_CHARS, "0123456789abcdefABCDEF-")))
+        (json_get(body, "key") && !consists_of(key, DISK_KEY_CHARS, "0123456789abcdefABCDEF-")))
         return err_say(e, ERR_USAGE, "the volume or its recovery key is malformed");
     int r = list_volumes(f, m->name, &volumes, e);
     if (r == ERR_PERMISSION_DENIED)

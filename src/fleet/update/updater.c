@@ -175,7 +175,7 @@ int updater_fetch_manifest(const struct updater *u, const char *source, struct r
 
 static bool is_encrypted(const struct updater *u)
 {
-    return u->running.generation && (access(DISK_VOLUME, F_OK) == 0 || errno != ENOENT);
+    return u->running.generation && (access(OS_VOLUME_FILE, F_OK) == 0 || errno != ENOENT);
 }
 
 static int end_lower_generations(struct updater *u, struct err *e)
@@ -226,9 +226,9 @@ int updater_secure(struct updater *u, struct err *e)
     if (r == 0 && access(DISK_RECOVERED, F_OK) == 0)
         r = finish_recovery(u, e);
     if (r < 0)
-        (void)fleet_write_file(u->f, DISK_WARNING, text_fmt(&u->f->a, "%s\n", e->msg), 0644, NULL,
-                               &(struct err){0});
-    return r == 0 && is_encrypted(u) ? fleet_remove_file(DISK_WARNING, e) : r;
+        (void)fleet_write_file(u->f, OS_DISK_WARNING_FILE, text_fmt(&u->f->a, "%s\n", e->msg), 0644,
+                               NULL, &(struct err){0});
+    return r == 0 && is_encrypted(u) ? fleet_remove_file(OS_DISK_WARNING_FILE, e) : r;
 }
 
 int updater_request_reboot(const struct updater *u, struct err *e)
@@ -288,6 +288,9 @@ int updater_keep(struct updater *u, struct err *e)
 {
     struct updater before = *u;
 
+    /* The key is still sealed for the last release, which somebody may have put into this slot. */
+    if (u->running.generation && disk_check_release(u->running.measurements.pcr, e) < 0)
+        return e->code;
     u->kept = u->booted;
     u->trial_s = 0;
     u->rollout = "";
