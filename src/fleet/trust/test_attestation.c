@@ -117,6 +117,37 @@ static void a_machine_keeps_its_volume(void **state)
     }
 }
 
+static void a_trusted_fleet_needs_a_volume_and_servers_that_unseal(void **state)
+{
+    static const struct {
+        bool allow_unencrypted, encrypted, is_private;
+        enum role role;
+        int result;
+    } cases[] = {
+        {false, true, false, ROLE_SERVER, 0},
+        {false, false, false, ROLE_WORKER, ERR_PERMISSION_DENIED},
+        {true, false, true, ROLE_WORKER, 0},
+        {true, false, true, ROLE_SERVER, ERR_PERMISSION_DENIED},
+    };
+    struct tpm_policy_machine listed = {.server = true};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct tpm_release release = {"r", .pcrs.mask = 1, .is_private = cases[i].is_private};
+        const struct tpm_policy p = {
+            .machines = &listed, .n_machines = 1, .releases = &release, .n_releases = 1};
+        const struct claim claim = {.pcrs.mask = TPM_POLICY_PCRS,
+                                    .ek_text = volume_text(0),
+                                    .volume = volume_text(1),
+                                    .encrypted = cases[i].encrypted};
+        struct machine m = {"m", .role = cases[i].role};
+        const struct roster roster = {
+            {.trusted = true, .allow_unencrypted = cases[i].allow_unencrypted}, &m};
+        struct err e = {0};
+        assert_int_equal(attestation_decide(&p, &roster, &(struct applicant){&claim}, &m, &e),
+                         cases[i].result);
+    }
+}
+
 static struct slice new_area(enum tpm_key_use use, struct tpm_public *room)
 {
     cleanup_pkey EVP_PKEY *key =
@@ -167,6 +198,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_policy_decides_by_tpm_role_and_token),
         cmocka_unit_test(a_machine_keeps_its_volume),
+        cmocka_unit_test(a_trusted_fleet_needs_a_volume_and_servers_that_unseal),
         cmocka_unit_test(a_challenge_ends_and_holds_only_for_its_keys),
     };
 
