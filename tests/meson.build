@@ -22,7 +22,7 @@ endforeach
 slow_tests = [
   'db', 'install', 'jwt', 'peers', 'peers_upstream', 'server', 'sim', 'sim_fresh', 'sim_replay', 'snapshot', 'wal', 'wal_crash',
   'vault_audit_device', 'vault_scale', 'vault_store_files', 'vault_transit', 'vault_transit_crypto', 'vault_transit_import',
-  'vault_transit_sign', 'vault_userpass',
+  'vault_transit_sign', 'vault_userpass', 'fleet_verdict',
 ]
 
 if get_option('tests')

@@ -227,7 +227,9 @@ def test_the_endorsement_key_is_stored_where_that_is_possible(tpm):
 def test_a_tpm_that_is_locked_out_slow_or_gone(tpm):
     tpm.tool("evictcontrol", "-c", "0x81010001")
     tpm.lock_out()
-    trust(tpm, "learn")
+    with tpm.slowed(1) as commands:
+        trust(tpm, "learn")
+    assert len(commands) > 10, "the time limit is for each command, and not for their sum"
     trust(tpm, "check")
     before = policy_of(tpm)
     with tpm.frozen():

@@ -14,7 +14,10 @@ import re
 import shutil
 import signal
 import socket
+import socketserver
 import subprocess
+import threading
+import time
 
 from .process import START_TIMEOUT_S, Process, scratch_dir
 from .wait import until
@@ -138,3 +141,25 @@ class Swtpm(Process):
             yield
         finally:
             self.process.send_signal(signal.SIGCONT)
+
+    @contextlib.contextmanager
+    def slowed(self, delay_s):
+        """Each command takes that much longer. Gives the list of the commands so far."""
+        hidden, commands = self.path.rename(self.path.with_name("slowed")), []
+
+        def relay(client, *_):
+            with socket.socket(socket.AF_UNIX) as chip, contextlib.suppress(ConnectionError):
+                chip.connect(str(hidden))
+                while command := client.recv(4096):
+                    commands.append(command)
+                    time.sleep(delay_s)
+                    chip.sendall(command)
+                    client.sendall(chip.recv(4096))
+
+        with socketserver.UnixStreamServer(str(self.path), relay) as server:
+            threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+            try:
+                yield commands
+            finally:
+                server.shutdown()
+                hidden.rename(self.path)

@@ -325,6 +325,22 @@ def test_the_mode_decides_what_a_failing_tpm_means(rkt, log):
     assert log.verify().out.count("without the TPM") == len(log.starts) == 3
 
 
+@pytest.mark.slow
+def test_a_slow_or_lost_tpm_is_no_alarm(log):
+    with log.tpm.slowed(0.2):
+        log.run()
+        log.anchor()
+    log.configure(timeout="100ms")
+    with log.tpm.frozen():
+        assert "did not respond" in log.anchor(status=254).err
+    log.configure()
+    log.anchor()
+    log.tpm.kill()
+    assert "has gone away" in log.run(status=254).err and "has gone away" in log.anchor(status=254).err
+    log.tpm.start()
+    assert states(log.verify("--exclusive-pcr")) == ["anchored"]
+
+
 def test_a_tpm_that_is_locked_out_still_measures_and_anchors(log):
     log.tpm.lock_out()
     log.run()

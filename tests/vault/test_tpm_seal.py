@@ -200,6 +200,27 @@ def test_a_register_may_be_zero_only_if_it_is_for_additions(equip, new_vault):
     stays_sealed(v.start(), "state has changed in PCR 7,11.")
 
 
+@pytest.mark.slow
+def test_a_slow_tpm_opens_it_and_one_that_fails_later_stops_nothing(v):
+    def serves_and_reports(reason):
+        v.process.send_signal(signal.SIGHUP)
+        v.client.must(v.client.write("kv/a", x=reason))
+        logs(v, reason)
+        assert not is_healthy(v) and v.client.read("kv/a").data == {"x": reason}
+
+    v.mount("kv", "kv")
+    v.stop()
+    with v.tpm.slowed(0.5):
+        assert is_sealed(v.start())
+        opens(v)
+    with v.tpm.frozen():
+        serves_and_reports("did not respond within 10 s")
+        v.tpm.kill()
+    serves_and_reports("has gone away")
+    boot(v.tpm)
+    until(lambda: is_healthy(v))
+
+
 def test_a_frozen_tpm_holds_up_no_request(v):
     v.stop()
     with v.tpm.frozen():

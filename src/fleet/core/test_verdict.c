@@ -8,7 +8,7 @@
 #include "base/rng.h"
 
 #define MACHINES  1000
-#define SERVERS   5
+#define SERVERS   SERVERS_MAX
 #define MINUTE_MS 60000
 
 /* A fleet whose servers take one step a minute. They are its first machines. */
@@ -19,6 +19,8 @@ static struct {
     size_t servers, writes;
     size_t unreached; /* So many machines at the end of the roster get no challenge. */
     bool deaf;
+    bool down[SERVERS];        /* Such a server takes no step, and its votes stay. */
+    uint64_t gain_ms[SERVERS]; /* Its clock gains so much in each step. */
     enum verdict results[SERVERS][MACHINES];
     struct observation seen[SERVERS][MACHINES];
 } w;
@@ -59,15 +61,19 @@ static void step(size_t s)
     struct observation *seen[MACHINES];
     const struct survey survey = {self, &w.roster, seen};
 
+    if (w.down[s])
+        return;
     for (size_t i = 0; i < w.roster.n; i++)
         seen[i] = &w.seen[s][i];
     roster_each (m, &w.roster) {
         struct observation *o = &w.seen[s][m - w.machines];
-        if (m->removing || !verdict_is_judge(&t, self, m))
+        if (m->removing || !verdict_is_judge(&t, self, m)) {
+            *o = (struct observation){0};
             continue;
+        }
         if (m < w.machines + w.roster.n - w.unreached)
             verdict_record(o, w.results[s][m - w.machines]);
-        verdict_observe(o, &t, m, w.deaf ? 0 : MINUTE_MS);
+        verdict_observe(o, &t, m, w.deaf ? 0 : MINUTE_MS + w.gain_ms[s]);
         const enum verdict vote = verdict_next_vote(o, &times, machine_vote(m, self));
         const enum logins logins = verdict_next_logins(&survey, &times, &t, m);
         if (vote != machine_vote(m, self))
@@ -241,6 +247,69 @@ static void random_failures_keep_the_limits_and_heal(void **state)
     assert_true(suspensions > 10);
 }
 
+/* Its challenges give any results, as behind a partial partition or with a wrong date. */
+static void disturb_server(struct rng *rng, size_t s)
+{
+    const uint64_t one_in = 1 + rng_below(rng, w.roster.n);
+
+    w.down[s] = rng_below(rng, 3) == 0;
+    w.gain_ms[s] = rng_below(rng, 2) * 1000 * MINUTE_MS;
+    if (rng_below(rng, 3) == 0)
+        memset(w.seen[s], 0, sizeof w.seen[s]);
+    for (size_t i = 0; i < w.roster.n; i++)
+        w.results[s][i] =
+            rng_below(rng, one_in) ? VERDICT_PASSED : VERDICT_SILENT + rng_below(rng, 2);
+    respond(s, 1, w.down[s] || rng_below(rng, 2) ? VERDICT_SILENT : VERDICT_PASSED);
+}
+
+static void a_faulty_minority_of_servers_neither_suspends_nor_saves_a_machine(void **state)
+{
+    struct rng rng;
+
+    for (uint64_t seed = 0; seed < 50; seed++) {
+        rng_seed(&rng, seed);
+        found(3 + seed % (SERVERS - 2), 13);
+        const size_t faulty = (w.servers - 1) / 2, changed = w.roster.n - 1;
+        respond(changed, 1, VERDICT_REFUSED);
+        for (int i = 0; i < 10; i++) {
+            disturb_server(&rng, rng_below(&rng, faulty));
+            suspended_after(2 + rng_below(&rng, 30));
+            for (size_t m = faulty; m < changed; m++)
+                assert_true(machine_epoch(&w.machines[m]) == 0 && !*problem(m));
+        }
+        assert_int_equal(machine_epoch(&w.machines[changed]), 1);
+    }
+}
+
+/* Each policy refuses some part of the fleet. Before the right one comes, servers die for good. */
+static void wrong_policies_leave_a_server_that_ends_them(void **state)
+{
+    size_t suspensions = 0;
+    struct rng rng;
+
+    for (uint64_t seed = 0; seed < 200; seed++) {
+        rng_seed(&rng, seed);
+        found(1 + seed % SERVERS, SERVERS + rng_below(&rng, 8));
+        for (int i = 0; i < 3; i++) {
+            const uint64_t one_in = 1 + rng_below(&rng, 6);
+            for (size_t m = 0; m < w.roster.n; m++)
+                respond(m, 1, rng_below(&rng, one_in) ? VERDICT_PASSED : VERDICT_REFUSED);
+            suspensions += suspended_after(rng_below(&rng, 30));
+            const struct tally t = verdict_tally(&w.roster);
+            assert_true(3 * t.suspended < w.roster.n && 2 * t.n_judges > w.servers);
+        }
+        const size_t dead = (w.servers - 1) / 2;
+        memset(w.down, true, dead);
+        respond(0, w.roster.n, VERDICT_PASSED);
+        respond(0, dead, VERDICT_SILENT);
+        suspended_after(20);
+        for (size_t m = dead; m < w.roster.n; m++)
+            if (*problem(m))
+                fail_msg("seed %" PRIu64 ": m%zu: %s", seed, m, problem(m));
+    }
+    assert_true(suspensions > 100);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +323,8 @@ int main(void)
         cmocka_unit_test(lost_votes_restore_nobody),
         cmocka_unit_test(removals_leave_no_majority_of_servers_suspended),
         cmocka_unit_test(random_failures_keep_the_limits_and_heal),
+        cmocka_unit_test(a_faulty_minority_of_servers_neither_suspends_nor_saves_a_machine),
+        cmocka_unit_test(wrong_policies_leave_a_server_that_ends_them),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -75,6 +75,13 @@ enum verdict machine_vote(const struct machine *m, const char *server)
     return index_or_zero(verdict_names, json_get_str(vote_of(m, server), "verdict"));
 }
 
+bool machine_vote_has_reason(struct arena *a, const struct machine *m, const char *server,
+                             const char *reason)
+{
+    return slice_eq_str(json_get_str(vote_of(m, server), "reason"),
+                        text_ascii(a, slice_str(reason), REASON_MAX));
+}
+
 static struct json *edit(struct arena *a, struct machine *m)
 {
     m->known = machine_json(a, m);
@@ -231,6 +238,16 @@ static struct tally tally_unproven(const struct survey *s, struct tally t, uint6
     return t;
 }
 
+/* The votes of dead servers stay. They are a minority only if the suspended ones judge again. */
+static bool lacks_judges(const struct survey *s, const struct tally *t)
+{
+    size_t responding = 0;
+
+    for (size_t i = 0; i < t->n_judges; i++)
+        responding += s->seen[t->judges[i] - s->roster->machines]->last != VERDICT_SILENT;
+    return 2 * responding < t->n_judges;
+}
+
 enum logins verdict_next_logins(const struct survey *s, const struct verdict_times *times,
                                 const struct tally *t, const struct machine *m)
 {
@@ -239,7 +256,8 @@ enum logins verdict_next_logins(const struct survey *s, const struct verdict_tim
 
     if (machine_is_suspended(m)) {
         /* Votes also go when their servers do, so their absence is no proof. */
-        const bool proven = o->challenged && o->last == VERDICT_PASSED && v < VERDICT_SILENT;
+        const bool proven = o->challenged && o->last == VERDICT_PASSED &&
+                            (v < VERDICT_SILENT || (m->role == ROLE_SERVER && lacks_judges(s, t)));
         /* Removals can leave the suspended servers in the majority. */
         const bool needed = m->role == ROLE_SERVER && 2 * t->n_judges < t->servers;
         return proven || needed || !times->suspend_ms ? LOGINS_RESTORING : LOGINS_SUSPENDED;

@@ -60,6 +60,8 @@ enum logins machine_logins(const struct machine *m);
 bool machine_is_suspended(const struct machine *m);
 int64_t machine_epoch(const struct machine *m);
 enum verdict machine_vote(const struct machine *m, const char *server);
+bool machine_vote_has_reason(struct arena *a, const struct machine *m, const char *server,
+                             const char *reason);
 /* Both give m a new `known`, and leave copies of m as they are. */
 void machine_set_logins(struct arena *a, struct machine *m, enum logins logins);
 void machine_set_vote(struct arena *a, struct machine *m, const char *server, enum verdict vote,

@@ -39,8 +39,10 @@ struct target {
     struct challenge *running; /* It may be NULL. */
     char *reason;              /* Why the last challenge has failed, or NULL. */
     uint64_t ended_ms;         /* When that ended. */
-    int64_t quoted_s;          /* The record's tpm.last_s when it began. */
-    uint64_t listed_ms;        /* When a step last found the machine in the roster. */
+    bool responded;     /* The machine has responded to it, so the reason is worth storing. */
+    uint64_t voted_ms;  /* When this server last tried to store a vote. */
+    int64_t quoted_s;   /* The record's tpm.last_s when it began. */
+    uint64_t listed_ms; /* When a step last found the machine in the roster. */
     int64_t epoch;
     unsigned pending; /* It has a bit for each enforcer that has yet to run in that epoch. */
 };
@@ -145,6 +147,7 @@ static int collect(struct pass *p, struct target *t, const struct machine *m, st
     }
     verdict_record(&t->seen, judge(p, t->running, *m));
     t->ended_ms = p->now_ms;
+    t->responded = !fleet_is_transient(t->running->result);
     free(t->reason);
     t->reason = t->seen.last == VERDICT_PASSED ? NULL : xstrdup(t->running->error.msg);
     end_challenge(t);
@@ -257,14 +260,26 @@ static int observe(struct pass *p, struct target *t, const struct machine *m, st
     return r;
 }
 
+/* A machine that was off may return with a broken TPM. It chooses that text, so the writes are
+ * limited. */
+static bool has_new_reason(const struct pass *p, const struct target *t, const struct machine *m,
+                           enum verdict vote)
+{
+    return vote >= VERDICT_SILENT && vote == t->seen.last && t->responded &&
+           p->now_ms - t->voted_ms >= p->times.period_ms &&
+           !machine_vote_has_reason(&p->f->a, m, p->f->self.name, t->reason);
+}
+
 /* It writes m's record at most once, and leaves the roster as it was tallied. */
 static int act(const struct pass *p, struct target *t, const struct machine *m, struct err *e)
 {
     const enum verdict stored = machine_vote(m, p->f->self.name);
     const enum verdict vote =
         is_judge(p, m) ? verdict_next_vote(&t->seen, &p->times, stored) : VERDICT_PASSED;
-    if (vote != stored)
+    if (vote != stored || has_new_reason(p, t, m, vote)) {
+        t->voted_ms = p->now_ms;
         return store_vote(p, *m, vote, t->reason, e);
+    }
     const enum logins logins = verdict_next_logins(&p->survey, &p->times, &p->tally, m);
     if (logins != machine_logins(m))
         return store_logins(p, *m, logins, e);
@@ -316,6 +331,10 @@ int challenger_check_fleet(struct fleet *f, struct err *e)
 
     if (settings_shared(&f->roster.settings, SUSPEND_KEY).n)
         return 0;
+    if (settings_have_kubernetes(&f->roster.settings) && !f->roster.settings.kubernetes.addons)
+        return err_say(e, ERR_CONFIG,
+                       "this cluster's Kubernetes cannot suspend a machine: type 'stead kubernetes "
+                       "enable' first");
     const struct report *reports =
         report_gather_path(f, ROLE_WORKER, "/v1/hello", API_NAMED_TIMEOUT_MS, &n);
     for (const struct report *r = reports; r < reports + n; r++)
