@@ -38,6 +38,8 @@ class Reviews:
         self.holding, self.release = threading.Event(), threading.Event()
 
     def __call__(self, path: str, query: Any, headers: Any, body: Any) -> tuple[int, Any]:
+        if "user" in body["spec"]:
+            return 201, {"status": {"allowed": False, "denied": body["spec"]["user"] == "system:node:node-denied"}}
         if body["spec"]["token"] == jwt("slow"):
             self.holding.set()
             self.release.wait(PATIENCE_S)
@@ -235,6 +237,7 @@ def test_the_tokens_of_one_node_can_be_revoked_by_prefix(driver: Driver, vault: 
     for serial in "1", "12", "/../1":
         token = root.must(root.write("auth/kubernetes/login", role="pods", jwt=jwt(serial))).json["auth"]["client_token"]
         root.must(root.write("auth/token/renew", token=token))
+    assert root.write("auth/kubernetes/login", role="pods", jwt=jwt("-denied")).status == 403
     assert paths() == ["login", "login", "login/node1", "login/node12"]
     root.must(root.write("sys/leases/revoke-prefix/auth/kubernetes/login/node1"))
     assert paths() == ["login", "login", "login/node12"]

@@ -146,6 +146,11 @@ static int mirror_policy(struct round *round, struct err *e)
     return trust_mirror(round->f, e);
 }
 
+static int write_authorizers(struct round *round, struct err *e)
+{
+    return kubernetes_write_authorizers(round->f, e);
+}
+
 int reconcile_certificates(struct fleet *f, struct err *e)
 {
     const int n = cert_renew(f, ca_sign_anywhere, e);
@@ -275,7 +280,7 @@ static int uncordon(struct round *round, struct err *e)
 
 static int revoke_pod_logins(struct round *round, struct err *e)
 {
-    return secrets_revoke_removed_nodes(round->f, e);
+    return secrets_revoke_untrusted_nodes(round->f, e);
 }
 
 static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
@@ -285,6 +290,7 @@ static int (*const handlers[STEP_COUNT])(struct round *round, struct err *e) = {
     [STEP_CHECK_ETCD] = check_etcd,
     [STEP_CHECK_VAULT] = check_vault,
     [STEP_MIRROR_POLICY] = mirror_policy,
+    [STEP_WRITE_AUTHORIZERS] = write_authorizers,
     [STEP_RENEW] = renew,
     [STEP_CHALLENGE] = challenge,
     [STEP_PUBLISH_SEAL] = publish_seal,

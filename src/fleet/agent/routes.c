@@ -374,6 +374,12 @@ static int log_part(struct fleet *f, const struct request *rq, struct json **ret
     return log_source_part(f, rq->body, ret, e);
 }
 
+static int deny(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    *ret = kubernetes_denial(rq->a);
+    return 0;
+}
+
 static int next_boot(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     return next_boot_prove(f, rq->body, ret, e);
@@ -425,6 +431,7 @@ static const struct route routes[] = {
      .needs_quorum = true, .attested = true},
     {TRANSIT_ROUTE, transit, CALLER_SERVER, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true, .attested = true},
+    {KUBE_DENY_ROUTE, deny, CALLER_ANYONE, QUEUE_NONE, .servers_only = true},
     {PROGRAMS_ROUTE, program, CALLER_MACHINE, QUEUE_PROGRAMS, .servers_only = true},
     {POLICY_ROUTE, policy, CALLER_MACHINE, QUEUE_PROGRAMS, .servers_only = true},
     {NODE_RUN_ROUTE, run_serve_node, CALLER_SERVER, QUEUE_OPERATOR},

@@ -12,10 +12,11 @@
 #define ADDON_METRICS    "metrics-server"
 #define ADDON_POLICIES   "network-policy"
 #define ADDON_POD_RIGHTS "pod-security"
+#define ADDON_SUSPENSION "suspension"
 #define ADDON_VAULT      "vault-login"
 #define ADDON_NAMES                                                                                \
     ADDON_ENCRYPTION "," ADDON_INGRESS "," ADDON_METRICS "," ADDON_POLICIES "," ADDON_POD_RIGHTS   \
-                     "," ADDON_VAULT
+                     "," ADDON_SUSPENSION "," ADDON_VAULT
 /* A cluster of release 0.3 has this disabled, so that all its pods keep the domain skydns.local. */
 #define ADDON_DOMAIN "cluster-domain"
 /* It lacks this too. Without a class, vulcand takes no Ingress and no port from another controller.

@@ -11,6 +11,7 @@ const struct rule round_rules[] = {
     {STEP_CHECK_ETCD, IF_SERVER},
     {STEP_CHECK_VAULT, IF_SERVER | IF_MEMBER | IF_UNSEALED | IF_RAFT},
     {STEP_MIRROR_POLICY},
+    {STEP_WRITE_AUTHORIZERS, IF_SERVER | IF_MEMBER | IF_ADDONS},
     /* With attestation, another task renews. */
     {STEP_RENEW, .unless = IF_ATTESTED},
     /* It needs the roster as it was read, so it precedes the steps that write records. */

@@ -18,6 +18,11 @@
 /* A request to join has this member, with the value true, if the machine can run the addons. */
 #define JOIN_KNOWS_ADDONS "kubernetes_addons"
 
+/* The agent writes these two, and its unit leaves the other settings read-only. */
+#define KUBE_AUTHORIZERS_FILE PKI_DIR "/kube-authorizers.yaml"
+#define KUBE_WEBHOOK_FILE     PKI_DIR "/kube-webhook.conf"
+#define KUBE_DENY_ROUTE       "/v1/kubernetes/deny"
+
 /* Kubernetes' programs are large, and start slowly on a small machine. */
 #define KUBE_START_WAIT_S 180
 /* A report or a round of the agent waits this long for a response. */
@@ -51,6 +56,12 @@ const char *kubernetes_settings(struct fleet *f, const char *original);
 const char *kubernetes_kubelet_settings(struct fleet *f, const char *original);
 int kubernetes_write_files(struct fleet *f, struct err *e);
 int kubernetes_remove_files(struct fleet *f, struct err *e);
+
+/* Has this server's API server deny the requests of the roster's suspended machines and of their
+ * pods. Returns 0 or the failure to write a file. */
+int kubernetes_write_authorizers(struct fleet *f, struct err *e);
+/* Returns the response to every request for KUBE_DENY_ROUTE. */
+struct json *kubernetes_denial(struct arena *a);
 
 /* These follow the start of the services. The first makes the fleet's roles and a first server's
  * Node. */

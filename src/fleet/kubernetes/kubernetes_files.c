@@ -155,9 +155,11 @@ static const char *server_flags(struct fleet *f)
         "KUBE_CONTROLLER_MANAGER_FLAGS=\"" SERVING_FLAGS(10257, "kube-controller-manager") " --root-ca-file=" ALL_CAS_FILE
         " --cluster-signing-cert-file=" SIGNER_FILE " --cluster-signing-key-file=" SIGNER_FILE "\"\n"
         "KUBE_SCHEDULER_FLAGS=\"" SERVING_FLAGS(10259, "kube-scheduler") "\"\n"
-        "CSI_FLAGS=\"--provisioner-cert=" PEM("kube-provisioner") " '--protect=%s'\"\n",
+        "CSI_FLAGS=\"--provisioner-cert=" PEM("kube-provisioner") " '--protect=%s'\"\n"
+        "%s",
         kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION) ? " --encryption-provider-config=" ENCRYPTION_FILE : "",
-        f->self.address, f->self.address, etcd_dir(f));
+        f->self.address, f->self.address, etcd_dir(f),
+        kube_has_addon(&f->roster.settings, ADDON_SUSPENSION) ? "KUBE_AUTHORIZATION=--authorization-config=" KUBE_AUTHORIZERS_FILE "\n" : "");
 }
 
 /* A Node's podCIDR cannot change, so its subnet is kept until the machine is removed. */
@@ -305,7 +307,8 @@ int kubernetes_write_files(struct fleet *f, struct err *e)
         r = fleet_write_file(f, NETWORK_FILE, NETWORK(", \"kubernetes\": true"), 0644, NULL, e);
     if (r < 0 || f->self.role != ROLE_SERVER)
         return r;
-    r = write_keys(f, e) ?: fleet_make_dir("/root/.kube", 0700, e);
+    r = write_keys(f, e) ?: kubernetes_write_authorizers(f, e);
+    r = r ?: fleet_make_dir("/root/.kube", 0700, e);
     if (r == 0 && kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION))
         r = fleet_write_file(f, ENCRYPTION_FILE, encryption_settings(f), 0644, NULL, e);
     if (r == 0 && symlink(ADMIN_KUBECONFIG, ROOT_KUBECONFIG) < 0 && errno != EEXIST)
@@ -317,9 +320,10 @@ int kubernetes_write_files(struct fleet *f, struct err *e)
 int kubernetes_remove_files(struct fleet *f, struct err *e)
 {
     char target[sizeof ADMIN_KUBECONFIG + 1] = "";
-    static const char *const files[] = {ACCOUNT_KEY_FILE,      SIGNER_FILE,  ALL_CAS_FILE,
-                                        ENCRYPTION_FILE,       UPGRADE_FILE, KMS_KEY_FILE,
-                                        VOLUMES_DIR "/reserve"};
+    static const char *const files[] = {
+        ACCOUNT_KEY_FILE,      SIGNER_FILE,       ALL_CAS_FILE,
+        ENCRYPTION_FILE,       UPGRADE_FILE,      KMS_KEY_FILE,
+        KUBE_AUTHORIZERS_FILE, KUBE_WEBHOOK_FILE, VOLUMES_DIR "/reserve"};
     int r = drain_forget(e);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)

@@ -4,15 +4,18 @@
 #include "crypto/pkey.h"
 #include "fleet/client/vault.h"
 #include "fleet/core/kube_rules.h"
+#include "fleet/core/verdict.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/pki/ca.h"
 
 #define KEYS_PATH        VAULT_STORE "/kubernetes"
 #define REVIEWER_PATH    "/api/v1/namespaces/kube-system/serviceaccounts/stead-vault/token"
 #define PROGRESS_SECRETS 200 /* They take a few seconds. */
-/* A pod can log in again for about a minute after its Node is gone, so the search is repeated. */
-#define SEARCH_PERIOD_NS (300 * NS_PER_S)
-#define TRANSIT_KEY_PATH VAULT_TRANSIT "/keys/" TRANSIT_KEY
+/* A pod can log in again for up to a minute after its Node is gone or suspended, so the search is
+ * repeated, with pauses that double. */
+#define SEARCH_PAUSE_MIN_NS (2 * NS_PER_S)
+#define SEARCH_PAUSE_MAX_NS (300 * NS_PER_S)
+#define TRANSIT_KEY_PATH    VAULT_TRANSIT "/keys/" TRANSIT_KEY
 
 static int put_if_absent(struct fleet *f, const char *path, const struct json *body, struct err *e)
 {
@@ -91,25 +94,42 @@ int secrets_revoke_if_absent(struct fleet *f, const char *name, struct err *e)
 }
 
 /* The operator may have added Nodes that are no machines of the fleet. */
-int secrets_revoke_removed_nodes(struct fleet *f, struct err *e)
+static int revoke_if_untrusted(struct fleet *f, const char *name, struct err *e)
 {
-    static uint64_t due_ns;
-    static size_t machines;
-    struct json *list = NULL;
+    const struct machine *m = roster_find_name(&f->roster, name);
 
+    if (!m)
+        return secrets_revoke_if_absent(f, name, e);
+    return machine_is_suspended(m) ? secrets_revoke_node(f, name, e) : 0;
+}
+
+int secrets_revoke_untrusted_nodes(struct fleet *f, struct err *e)
+{
+    static struct {
+        size_t machines;
+        int64_t epochs;
+        uint64_t pause_ns, due_ns;
+    } last;
+    struct json *list = NULL;
+    int64_t epochs = 0;
+
+    roster_each (m, &f->roster)
+        epochs += machine_epoch(m);
+    if (last.machines != f->roster.n || last.epochs != epochs)
+        last = (typeof(last)){f->roster.n, epochs, SEARCH_PAUSE_MIN_NS};
     if (!kube_has_addon(&f->roster.settings, ADDON_VAULT) ||
-        (machines == f->roster.n && clock_mono_ns(&clock_system) < due_ns))
+        clock_mono_ns(&clock_system) < last.due_ns)
         return 0;
     int r = vault_call(f, "GET", "sys/leases/lookup/" POD_LOGINS "?list=true", NULL, &list, e);
     json_each (key, json_get(json_get(list, "data"), "keys")) {
         const char *name = text_copy(&f->a, slice_trim(key->text, "/"));
-        if (r == 0 && strlen(name) < key->text.n && !roster_find_name(&f->roster, name))
-            r = secrets_revoke_if_absent(f, name, e);
+        if (r == 0 && strlen(name) < key->text.n)
+            r = revoke_if_untrusted(f, name, e);
     }
     if (r < 0 && r != ERR_NOT_FOUND)
-        return err_wrap(e, r, "revoke the logins of removed machines' pods");
-    machines = f->roster.n;
-    due_ns = clock_mono_ns(&clock_system) + SEARCH_PERIOD_NS;
+        return err_wrap(e, r, "revoke the logins of removed or suspended machines' pods");
+    last.due_ns = clock_mono_ns(&clock_system) + last.pause_ns;
+    last.pause_ns = MIN(2 * last.pause_ns, SEARCH_PAUSE_MAX_NS);
     return 0;
 }
 

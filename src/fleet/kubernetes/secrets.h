@@ -25,9 +25,9 @@ int secrets_connect_login(struct fleet *f, struct err *e);
 int secrets_revoke_node(struct fleet *f, const char *name, struct err *e);
 /* The same, but only if Kubernetes has no such Node. */
 int secrets_revoke_if_absent(struct fleet *f, const char *name, struct err *e);
-/* Does that for all names outside the roster. It is a step of the agent's rounds, and does nothing
- * in most. */
-int secrets_revoke_removed_nodes(struct fleet *f, struct err *e);
+/* Does that for all names outside the roster, and revokes those of suspended machines. It is a step
+ * of the agent's rounds, and does nothing in most. */
+int secrets_revoke_untrusted_nodes(struct fleet *f, struct err *e);
 
 /* Makes the "key" that signs the tokens of service accounts, and with addons the "signer", a CA
  * with its key that signs approved requests. One that exists is kept. */

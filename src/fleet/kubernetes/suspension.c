@@ -1,39 +1,118 @@
 /*
  * What a suspended machine loses in Kubernetes.
  *
- * Kubernetes cannot revoke a certificate, and evicts the pods of a Node that does not report. So
- * kubelet stays logged in, but gets no new pod, and no token, with which its pods log in to vault.
- * The state is on the Node, and goes with it.
+ * Kubernetes cannot revoke a certificate, and only a webhook can deny a read. So each server lists
+ * the suspended Nodes in the match condition of a webhook that denies everything, and its API
+ * server reloads that file. No other request reaches the webhook, and its failure is a denial too.
  */
 #include "fleet/kubernetes/kubernetes.h"
 
+#include "fleet/core/kube_rules.h"
 #include "fleet/core/verdict.h"
 
 /* It is a label and a taint. kubelet can change no taint, and no label with this prefix. */
-#define MARK      "node-restriction.kubernetes.io/stead-suspended"
-#define ADMISSION "admissionregistration.k8s.io/v1"
-#define NAME      "stead-suspended"
+#define MARK "node-restriction.kubernetes.io/stead-suspended"
+/* The user of a pod's token has its Node in this extra field. */
+#define POD_NODE   "'authentication.kubernetes.io/node-name'"
+#define LIST_START "node in ["
+/* With them, the expression stays far below CEL's limit of 100,000 characters. */
+#define REMOVED_MAX 100
 
-static const char policy[] =
-    "apiVersion: " ADMISSION "\nkind: ValidatingAdmissionPolicy\nmetadata: {name: " NAME "}\n"
-    "spec:\n"
-    "  paramKind: {apiVersion: v1, kind: Node}\n"
-    "  matchConstraints:\n"
-    "    resourceRules:\n"
-    "    - {apiGroups: ['', certificates.k8s.io], apiVersions: ['*'], operations: [CREATE],\n"
-    "       resources: [serviceaccounts/token, certificatesigningrequests]}\n"
-    "  validations:\n"
-    "  - expression: request.userInfo.username != 'system:node:' + params.metadata.name\n"
-    "    reason: Forbidden\n"
-    "    message: the machine is suspended until it passes attestation\n";
+/* clang-format off */
+/* Kubernetes evicts the pods of a Node that does not report. So kubelet may still follow and report
+ * its Node and pods, and authenticate its own clients. */
+#define KEPT_RESOURCES \
+    "['nodes', 'leases', 'pods', 'events', 'services', 'runtimeclasses', 'csidrivers', 'csinodes', " \
+    "'tokenreviews', 'subjectaccessreviews']"
 
-static const char binding[] =
-    "apiVersion: " ADMISSION "\nkind: ValidatingAdmissionPolicyBinding\n"
-    "metadata: {name: " NAME "}\n"
-    "spec:\n"
-    "  policyName: " NAME "\n"
-    "  validationActions: [Deny]\n"
-    "  paramRef: {selector: {matchLabels: {" MARK ": ''}}, parameterNotFoundAction: Allow}\n";
+static const char *webhook(struct arena *a, const char *nodes)
+{
+    return text_fmt(a,
+        "- type: Webhook\n"
+        "  name: stead-suspended\n"
+        "  webhook:\n"
+        "    connectionInfo: {type: KubeConfigFile, kubeConfigFile: " KUBE_WEBHOOK_FILE "}\n"
+        "    timeout: 3s\n"
+        "    failurePolicy: Deny\n"
+        "    subjectAccessReviewVersion: v1\n"
+        "    matchConditionSubjectAccessReviewVersion: v1\n"
+        "    matchConditions:\n"
+        "    - expression: >-\n"
+        "        (request.user.startsWith('system:node:') ? [request.user.substring(size('system:node:'))]\n"
+        "        : request.?extra[?" POD_NODE "].orValue([])).exists(node, " LIST_START "%s])\n"
+        "    - expression: >-\n"
+        "        has(request.resourceAttributes) &&\n"
+        "        !(request.user.startsWith('system:node:') && request.resourceAttributes.resource in " KEPT_RESOURCES ")\n",
+        nodes);
+}
+
+static const char *authorizers(struct arena *a, const char *nodes)
+{
+    return text_fmt(a,
+        "apiVersion: apiserver.config.k8s.io/v1beta1\n"
+        "kind: AuthorizationConfiguration\n"
+        "authorizers:\n"
+        "%s"
+        "- {type: Node, name: node}\n"
+        "- {type: RBAC, name: rbac}\n", *nodes ? webhook(a, nodes) : "");
+}
+
+static const char *webhook_kubeconfig(struct fleet *f)
+{
+    return text_fmt(&f->a,
+        "apiVersion: v1\n"
+        "kind: Config\n"
+        "current-context: stead\n"
+        "contexts: [{name: stead, context: {cluster: agent}}]\n"
+        "clusters: [{name: agent, cluster: {server: \"%s" KUBE_DENY_ROUTE "\", certificate-authority: " CA_FILE "}}]\n",
+        text_url(&f->a, f->self.address, PORT_AGENT));
+}
+/* clang-format on */
+
+/* Kubernetes deletes a removed Node's pods only after a while, and until then would give it their
+ * Secrets again. So the names of the old file stay until a new machine takes them. */
+static const char *denied_nodes(struct fleet *f, const char *old)
+{
+    const char *nodes = "", *start = strstr(old, LIST_START);
+    size_t removed = 0;
+
+    roster_each (m, &f->roster)
+        if (machine_is_suspended(m))
+            nodes = text_fmt(&f->a, "%s'%s',", nodes, m->name);
+    for (const char *at = start ? start + strlen(LIST_START) : "", *end;
+         *at == '\'' && (end = strstr(at + 1, "',")); at = end + 2) {
+        const char *name = text_copy(&f->a, slice_of(at + 1, (size_t)(end - at - 1)));
+        if (!roster_find_name(&f->roster, name) && removed++ < REMOVED_MAX)
+            nodes = text_fmt(&f->a, "%s'%s',", nodes, name);
+    }
+    return nodes;
+}
+
+int kubernetes_write_authorizers(struct fleet *f, struct err *e)
+{
+    const char *old = "";
+
+    if (!kube_has_addon(&f->roster.settings, ADDON_SUSPENSION))
+        return 0;
+    const int r = fleet_read_file(f, KUBE_AUTHORIZERS_FILE, &old, e);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    const char *text = authorizers(&f->a, denied_nodes(f, old));
+    return fleet_write_file(f, KUBE_WEBHOOK_FILE, webhook_kubeconfig(f), 0644, NULL, e)
+               ?: fleet_write_file(f, KUBE_AUTHORIZERS_FILE, text, 0644, NULL, e);
+}
+
+struct json *kubernetes_denial(struct arena *a)
+{
+    struct json *review = text_object(a, "apiVersion", "authorization.k8s.io/v1", "kind",
+                                      "SubjectAccessReview", NULL);
+    struct json *status =
+        text_object(a, "reason", "the machine is suspended until it passes attestation", NULL);
+
+    json_set_cstr(status, "denied", json_bool(a, true));
+    json_set_cstr(review, "status", status);
+    return review;
+}
 
 /* A patch replaces all taints, so it names the version that they were read from. */
 static struct json *patch_for(struct arena *a, const struct json *node, bool suspended)
@@ -54,16 +133,6 @@ static struct json *patch_for(struct arena *a, const struct json *node, bool sus
     return patch;
 }
 
-static int add_policy(struct fleet *f, struct err *e)
-{
-    const int r = kubernetes_apply(f, "/apis/" ADMISSION "/validatingadmissionpolicies/" NAME,
-                                   policy, KUBE_QUICK_MS, e);
-
-    return r
-               ?: kubernetes_apply(f, "/apis/" ADMISSION "/validatingadmissionpolicybindings/" NAME,
-                                   binding, KUBE_QUICK_MS, e);
-}
-
 int kubernetes_enforce(struct fleet *f, const struct machine *m, struct err *e)
 {
     struct https_request rq = {
@@ -74,8 +143,7 @@ int kubernetes_enforce(struct fleet *f, const struct machine *m, struct err *e)
 
     if (!settings_have_kubernetes(&f->roster.settings))
         return 0;
-    int r = machine_is_suspended(m) ? add_policy(f, e) : 0;
-    r = r ?: kubernetes_send(f, rq, 0, &list, e);
+    int r = kubernetes_send(f, rq, 0, &list, e);
     rq.method = "PATCH";
     rq.type = "application/merge-patch+json";
     rq.path = text_fmt(&f->a, "/api/v1/nodes/%s", m->name);

@@ -187,6 +187,28 @@ static int check_account(const struct login *l)
     return review(l) ?: check_labels(l, selector);
 }
 
+/* Revoking a Node's leases would be in vain if its pods could log in again. Only an explicit denial
+ * counts, which Kubernetes' own authorizers never give. */
+static int check_node(const struct login *l)
+{
+    if (!l->account.node.n || !json_get_bool(l->config, "leases_by_node", false))
+        return 0;
+    struct arena *a = l->rq->arena;
+    struct json *access = json_obj(a), *spec = json_obj(a), *body = json_obj(a), *response = NULL;
+
+    json_set_cstr(access, "verb", json_cstr(a, "get"));
+    json_set_cstr(access, "resource", json_cstr(a, "secrets"));
+    json_set_cstr(spec, "user", json_fmt(a, "system:node:%.*s", SLICE_ARG(l->account.node)));
+    json_set_cstr(spec, "resourceAttributes", access);
+    json_set_cstr(body, "spec", spec);
+    const int r = ask(l, SLICE_LIT("/apis/authorization.k8s.io/v1/subjectaccessreviews"), body,
+                      "review the Node's access", &response);
+    if (r == 0 && json_get_bool(json_get(response, "status"), "denied", false))
+        return req_fail(l->rq, 403,
+                        "permission denied: Kubernetes denies secrets to the pod's Node");
+    return r;
+}
+
 /* `reserved` has the keys that policies must be able to rely on. */
 static int add_annotations(const struct login *l, const struct json *reserved,
                            struct json *metadata)
@@ -267,7 +289,8 @@ static int login(struct request *rq)
     r = r ?: check_claims(&l);
     r = r ?: setting_or_file(&l, "token_reviewer_jwt", KUBE_POD_TOKEN_FILE, &l.reviewer);
     r = r ?: setting_or_file(&l, "kubernetes_ca_cert", KUBE_POD_CA_FILE, &l.ca_pem);
-    r = r ?: check_account(&l) ?: fill_auth(&l, auth);
+    r = r ?: check_account(&l) ?: check_node(&l);
+    r = r ?: fill_auth(&l, auth);
     rq->resp.auth = r == 0 ? auth : NULL;
     return r;
 }
