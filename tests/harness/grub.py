@@ -4,7 +4,7 @@ import socket
 import struct
 import uuid
 
-from .eventlog import EV_IPL, SHA256, eventlog
+from .eventlog import EV_IPL, EV_NO_ACTION, SHA256, eventlog
 
 EV_EVENT_TAG, EV_EFI_VARIABLE, EV_EFI_APPLICATION = 6, 0x80000001, 0x80000003
 HEADER = b"MZ".ljust(60, b"\0") + struct.pack("<I4s20xH62x", 64, b"PE", 0x20b)
@@ -15,8 +15,23 @@ def efi_program(code):
     return HEADER + b"csum" + bytes(76) + struct.pack("<II", 240 + len(code), 9) + code + b"signature", HEADER + bytes(76) + code
 
 
-def measure(tpm, events):
-    """Resets the TPM, extends it by events of PCR, type, measured bytes and data, and writes their log."""
+def read_events(log):
+    """Yields the PCR, type, SHA-256 digest and data of each measured event."""
+    sizes = dict(struct.iter_unpack("<HH", log[60:60 + 4 * log[56]]))
+    at = 32 + log[28]
+    while at < len(log):
+        pcr, kind, count = struct.unpack_from("<III", log, at)
+        at, digests = at + 12, {}
+        for _ in range(count):
+            digests[log[at]] = log[at + 2:at + 2 + sizes[log[at]]]
+            at += 2 + sizes[log[at]]
+        start, at = at + 4, at + 4 + struct.unpack_from("<I", log, at)[0]
+        if kind != EV_NO_ACTION:
+            yield pcr, kind, digests[SHA256], log[start:at]
+
+
+def replay(tpm, log):
+    """Resets the TPM, extends it as the event log says, and stores that."""
     def send(path, *commands):
         with socket.socket(socket.AF_UNIX) as s:
             s.connect(str(path))
@@ -24,13 +39,17 @@ def measure(tpm, events):
                 s.sendall(command)
                 assert s.recv(99)[:10][-4:] == bytes(4)
 
-    events = [(pcr, kind, hashlib.sha256(measured).digest(), data) for pcr, kind, measured, data in events]
     send(f"{tpm.path}.ctrl", struct.pack(">II", 2, 0))  # CMD_INIT
     send(tpm.path, struct.pack(">HIIH", 0x8001, 12, 0x144, 0),  # TPM2_Startup, then TPM2_PCR_Extend
-         *(struct.pack(">HIIIII5xIH32s", 0x8002, 65, 0x182, pcr, 9, 0x40000009, 1, SHA256, digest) for pcr, _, digest, _ in events))
-    (tpm.dir / "events").write_bytes(eventlog([]) + b"".join(
-        struct.pack("<IIIH32sI", pcr, kind, 1, SHA256, digest, len(data)) + data for pcr, kind, digest, data in events))
+         *(struct.pack(">HIIIII5xIH32s", 0x8002, 65, 0x182, pcr, 9, 0x40000009, 1, SHA256, digest) for pcr, _, digest, _ in read_events(log)))
+    (tpm.dir / "events").write_bytes(log)
     return tpm.dir / "events"
+
+
+def measure(tpm, events):
+    """The same for events of PCR, type, measured bytes and data."""
+    return replay(tpm, eventlog([]) + b"".join(struct.pack("<IIIH32sI", pcr, kind, 1, SHA256, hashlib.sha256(measured).digest(), len(data)) + data
+                                               for pcr, kind, measured, data in events))
 
 
 class Disk:
