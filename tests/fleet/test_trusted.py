@@ -1,4 +1,5 @@
 """`stead init --trusted`, on machines with a software TPM each. The tests build on each other."""
+import json
 import types
 
 import pytest
@@ -34,14 +35,18 @@ def encrypt(machine):
                    systemd-tmpfiles --create volume.conf""")
 
 
+def power_on(machine):
+    boot(machine.tpm)
+    machine.tpm.path.chmod(0o666)
+    machine.tpm.measure(14, machine.name.encode())
+    machine.boot()
+
+
 def cut_power(*machines):
     for machine in machines:
         machine.poweroff()
-        boot(machine.tpm)
-        machine.tpm.path.chmod(0o666)
-        machine.tpm.measure(14, machine.name.encode())
     for machine in machines:
-        machine.boot()
+        power_on(machine)
     wait_ready(*machines)
 
 
@@ -97,6 +102,28 @@ def test_the_servers_need_no_keys_after_a_power_cut_or_for_an_upgrade(site):
     site.a.until("stead status")
     site.a.sh("stead upgrade")
     assert site.a.sh("systemctl show -p MainPID stead-vault") != before
+
+
+def test_the_audit_passes_after_a_tpm_was_replaced(site):
+    a, w = site.a, site.w
+    signed_policy(a, "one", w)
+    a.sh("stead trust audit --refresh")
+    w.poweroff()
+    w.tpm.tool("changeeps")
+    w.tpm.clear()
+    power_on(w)
+    a.until("stead trust audit --refresh | grep 'its TPM was replaced'")
+    policy = json.loads(a.sh("cat policy"))
+    warning = w.sh("cat >policy; stead trust learn policy 2>&1", stdin=json.dumps(policy))
+    assert f"{policy['machines'][2]['ek'][:12]} has the same volume" in warning and "--role server" in warning
+    policy = json.loads(w.sh("cat policy"))
+    apply = "cat >policy; stead trust sign policy --key key; stead trust apply policy >&2"
+    assert "delete it from the policy" in refusal(a, apply, stdin=json.dumps(policy))
+    del policy["machines"][2]
+    a.sh(apply, stdin=json.dumps(policy))
+    wait_ready(w)
+    w.sh(f"{RUN}; grep example.com/app /var/lib/rkt-log/log.jsonl.[0-9]*")
+    assert a.until("stead trust audit --refresh >audit; grep -q '^Former machine w' audit; cat audit").count("example.com/app") == 2
 
 
 def test_a_server_leaves_and_is_restored(site):

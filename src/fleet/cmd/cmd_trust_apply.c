@@ -180,7 +180,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                        refused, f->roster.n);
     r = o->dry_run ? 0 : fleet_retry(f, WAIT_S, store, &c, e);
     if (r == 0)
-        puts(o->dry_run ? "The fleet would take this policy." : "The fleet has this policy now.");
+        puts(o->dry_run
+                 ? "The fleet would take this policy."
+                 : "The fleet has this policy now. Each machine fetches it in its next round.");
     return r;
 }
 

@@ -69,6 +69,19 @@ static int add_cas(struct fleet *f, struct tpm_policy *p, const char *path, stru
     return 0;
 }
 
+/* An encrypted volume identifies a machine across a change of its TPM. */
+static const struct tpm_policy_machine *find_old_tpm(const struct tpm_policy *p,
+                                                     const struct claim *claim)
+{
+    for (size_t i = 0; i < p->n_machines; i++) {
+        const struct tpm_policy_machine *m = &p->machines[i];
+        if (m->has_volume && memcmp(m->ek, claim->ek_hash, sizeof m->ek) != 0 &&
+            memcmp(m->volume, claim->pcrs.value[TPM_PCR_VOLUME], sizeof m->volume) == 0)
+            return m;
+    }
+    return NULL;
+}
+
 static struct tpm_policy_machine *add_machine(struct fleet *f, struct tpm_policy *p,
                                               const struct claim *claim)
 {
@@ -248,6 +261,15 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                role_names[machine->server ? ROLE_SERVER : ROLE_WORKER], release.name);
     if (r == 0 && claim.encrypted)
         printf("The TPM is accepted only with the encrypted volume %.12s.\n", claim.volume);
+    const struct tpm_policy_machine *old = find_old_tpm(&policy, &claim);
+    if (r == 0 && old)
+        fprintf(
+            stderr,
+            "Warning: the %s's TPM %.12s has the same volume. If this TPM replaces it, delete its "
+            "entry%s. If the disk is a clone, reinstall this machine, because both have one key.\n",
+            role_names[old->server ? ROLE_SERVER : ROLE_WORKER],
+            text_hex(&f->a, slice_of(old->ek, sizeof old->ek)),
+            old->server && !machine->server ? ", and learn again with --role server" : "");
     return r;
 }
 

@@ -169,9 +169,10 @@ static int check_same_tpm(const struct tpm_policy *p, const struct claim *c,
     if (hex_decode(slice_str(m->tpm.ek), old) == 0 && !tpm_policy_find_machine(p, old) &&
         tpm_policy_find_machine(p, c->ek_hash))
         return 0;
-    return err_say(e, ERR_PERMISSION_DENIED,
-                   "%s had the TPM %s: if that was replaced, list %s in the policy instead",
-                   m->name, m->tpm.ek, c->ek_text);
+    return err_say(
+        e, ERR_PERMISSION_DENIED,
+        "%s had the TPM %s: if that was replaced, delete it from the policy, and list %s", m->name,
+        m->tpm.ek, c->ek_text);
 }
 
 /* Anybody can make a volume that a signed release opens, so a machine has to keep its own. Gives

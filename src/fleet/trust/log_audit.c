@@ -284,7 +284,8 @@ static int review(struct fleet *f, struct review *v, const char *id, struct err 
     v->checkpoint = log_checkpoint_read(v->a, json_get(record, "checkpoint"));
     const struct slice ek = text_member_bytes(v->a, v->request, "ek");
     if (ek.n != SHA256_BYTES || !slice_eq_str(json_get_str(v->request, "machine"), id))
-        return err_say(e, ERR_NOT_FOUND, "its logs are missing%s%s", *failure ? ": " : "", failure);
+        return err_say(e, ERR_NOT_FOUND, "its logs are missing: %s",
+                       *failure ? failure : "if it has just joined, give --refresh");
     v->ek = ek.p;
     const int64_t copied_s = json_get_i64(v->request, "time_s", 0);
     const char *copied = time_text(v->a, (uint64_t)copied_s * NS_PER_S);

@@ -158,8 +158,9 @@ static int copy_logs(const struct turn *t, struct err *e)
     }
     const char *nonce = log_request_nonce(a, request);
     r = r
-            ?: api_call(t->f, t->m, LOG_CHECKPOINT_ROUTE, text_object(a, "nonce", nonce, NULL),
-                        TURN_S * 1000, &response, e);
+            ?: api_call(t->f, t->m, LOG_CHECKPOINT_ROUTE,
+                        text_object(a, "nonce", nonce, "ek", t->m->tpm.ek, NULL), TURN_S * 1000,
+                        &response, e);
     const struct runlog_checkpoint checkpoint = log_checkpoint_read(a, response);
     const struct runlog_expected expected = {key, .nonce = slice_str(nonce),
                                              .checkpoint = &checkpoint};

@@ -13,6 +13,7 @@
 #define SETTINGS_NAME "stead-fleet.json"
 #define SETTINGS_FILE SETTINGS_DIR "/" SETTINGS_NAME
 #define ANCHOR_TIMER  "rkt-log-anchor.timer"
+#define SIGNER_FILE   RUNLOG_FILE ".tpm"
 
 static const char *settings_text(struct fleet *f)
 {
@@ -164,6 +165,34 @@ int log_source_part(struct fleet *f, const struct json *body, struct json **ret,
     return r;
 }
 
+/* A TPM cannot continue another's log, so that one is kept under a new name. */
+static int bind_log(struct fleet *f, const char *ek, struct err *e)
+{
+    const char *signer = "", *old = text_fmt(&f->a, RUNLOG_FILE ".%" PRId64, fleet_now_s());
+    const int r = fleet_read_file(f, SIGNER_FILE, &signer, e);
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (r == 0 && strcmp(signer, ek) != 0 && rename(RUNLOG_FILE, old) < 0 && errno != ENOENT)
+        return err_set(e, -errno, "rename " RUNLOG_FILE);
+    return fleet_write_file(f, SIGNER_FILE, ek, 0600, NULL, e);
+}
+
+/* The server would take a new TPM's signature for a forgery of the old one's log. */
+static int check_tpm(struct fleet *f, struct slice attested, struct err *e)
+{
+    static char own[2 * SHA256_BYTES + 1];
+    struct claim claim;
+
+    if (!*own) {
+        const int r = prover_claim(f, NULL, &claim, e) ?: bind_log(f, claim.ek_text, e);
+        if (r != 0)
+            return r;
+        memcpy(own, claim.ek_text, sizeof own);
+    }
+    return slice_eq_str(attested, own) ? 0 : err_say(e, ERR_CONFIG, "its TPM was replaced");
+}
+
 /* A checkpoint is replaced by the next, so each state of the boot also gets an anchor that stays.
  * All other anchors are left to rkt's timer, because each wears the TPM. */
 static int anchor_boot(struct tpm *tpm, struct slice nonce, struct err *e)
@@ -195,6 +224,7 @@ int log_source_checkpoint(struct fleet *f, const struct json *body, struct json 
         return err_say(e, ERR_USAGE, "expected a nonce of %d bytes", SHA256_BYTES);
     int r = check_trusted(f, e) ?: f->self.role == ROLE_SERVER ? read_vault(&end, e) : 0;
     struct runlog_checkpoint checkpoint = {.vault = end.head};
+    r = r ?: check_tpm(f, json_get_str(body, "ek"), e);
     r = r ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
     r = r ?: anchor_boot(tpm, nonce, e);
     r = r ?: runlog_checkpoint(tpm, RUNLOG_FILE, nonce, &checkpoint, &line, e);

@@ -18,7 +18,8 @@ int log_source_take_down(struct fleet *f, struct err *e);
 const char *log_source_warning(struct fleet *f);
 
 /* Has the TPM sign the ends of the logs with the body's `nonce`. Only one thread may call it.
- * Returns 0, ERR_USAGE, or a failure of the TPM or of a file. */
+ * Returns 0, ERR_USAGE, ERR_CONFIG if `ek` names another TPM, or a failure of the TPM or of a file.
+ */
 int log_source_checkpoint(struct fleet *f, const struct json *body, struct json **ret,
                           struct err *e);
 /* Gives as `data` up to LOG_PART_BYTES of the body's `log`, between the positions `from` and `to`
