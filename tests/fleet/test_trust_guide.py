@@ -12,7 +12,10 @@ from harness.fleet import Fleet, machines_with_tpms, refusal, wait_ready
 
 pytestmark = pytest.mark.slow
 
-KEY, LEARN, APPLY, TOKEN, SEAL = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/guides/trust.md").read_text(), re.S)
+GUIDE, REFERENCE = ((ROOT / f"docs/{part}/trust.md").read_text() for part in ("guides", "reference"))
+KEY, LEARN, SIGN, _, _, TOKEN = re.findall(r"```sh\n(.*?)```", GUIDE, re.S)
+APPLY = SIGN + re.search(r"`(stead trust apply policy.json --key policy.pub)`", GUIDE)[1]
+SEAL = re.search(r"```sh\n(cat >>/etc/stead/vault.hcl.*?)```", REFERENCE, re.S)[1]
 ADMIT = f"cd /root; stead trust learn policy.json; {APPLY}"
 
 

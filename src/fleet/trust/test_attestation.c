@@ -193,12 +193,28 @@ static void a_challenge_ends_and_holds_only_for_its_keys(void **state)
         ERR_USAGE);
 }
 
+static void the_pcr_of_a_plain_partition_outweighs_the_machines_word(void **state)
+{
+    struct tpm_public room[2];
+    struct claim read, claim = {new_area(TPM_KEY_EK, &room[0]), new_area(TPM_KEY_AK, &room[1]),
+                                .pcrs.mask = TPM_POLICY_PCRS, .encrypted = true};
+    uint8_t plain[SHA256_BYTES];
+
+    sha256(slice_str("plain"), plain);
+    for (int extensions = 0; extensions <= 2; extensions++) {
+        assert_int_equal(claim_read(&arena, claim_json(&arena, &claim), &read, NULL), 0);
+        assert_int_equal(read.encrypted, extensions == 2);
+        tpm_pcr_extend(claim.pcrs.value[TPM_PCR_VOLUME], plain);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_policy_decides_by_tpm_role_and_token),
         cmocka_unit_test(a_machine_keeps_its_volume),
         cmocka_unit_test(a_trusted_fleet_needs_a_volume_and_servers_that_unseal),
+        cmocka_unit_test(the_pcr_of_a_plain_partition_outweighs_the_machines_word),
         cmocka_unit_test(a_challenge_ends_and_holds_only_for_its_keys),
     };
 
