@@ -175,6 +175,18 @@ static int read_tail(int fd, off_t size, struct buf *tail, struct slice *ret_lin
     }
 }
 
+/* Blocks that a power cut has lost read as zeros, and the chain goes on from before such lines. */
+static int read_intact_tail(int fd, off_t end, struct buf *tail, struct slice *ret_line)
+{
+    for (; end > 0; end -= (off_t)ret_line->n + 1) {
+        const int r = read_tail(fd, end, tail, ret_line, &end);
+        if (r < 0 || (ret_line->n && !memchr(ret_line->p, 0, ret_line->n)))
+            return r;
+    }
+    *ret_line = SLICE_EMPTY;
+    return 0;
+}
+
 /* A crash or a full disk can leave the file empty after a rotation. */
 static int read_rotated_tail(const struct file *f, struct buf *tail, struct slice *ret_line)
 {
@@ -184,7 +196,7 @@ static int read_rotated_tail(const struct file *f, struct buf *tail, struct slic
 
     if (size <= 0)
         return size == 0 || errno == ENOENT ? 0 : -errno;
-    return read_tail(fd, size, tail, ret_line, &size);
+    return read_intact_tail(fd, size, tail, ret_line);
 }
 
 static int take_up_chain(struct file *f, off_t size, struct err *e)
@@ -199,8 +211,11 @@ static int take_up_chain(struct file *f, off_t size, struct err *e)
         r = read_tail(f->fd, size, &tail, &line, &end);
     if (r == 0 && f->regular)
         r = cut_after(f->fd, end, size);
-    if (r == 0 && !line.n && f->d.chain_per_node && !f->d.head_known)
-        r = read_rotated_tail(f, &tail, &line);
+    if (r == 0 && f->d.chain_per_node && !f->d.head_known) {
+        r = read_intact_tail(f->fd, end, &tail, &line);
+        if (r == 0 && !line.n)
+            r = read_rotated_tail(f, &tail, &line);
+    }
     if (r < 0)
         return err_set(e, r, "read the end of \"%s\"", f->name);
     return f->d.head_known ? 0 : device_continue(&f->d, line, e);

@@ -676,12 +676,32 @@ static void chain_of_a_node_goes_on_without_a_stored_head(void **state)
     assert_int_equal(report.head.seq, 3);
 }
 
+static void chain_of_a_node_goes_on_before_lines_with_lost_blocks(void **state)
+{
+    static const char options[] = ",\"chain\":\"true\",\"chain_per_node\":\"true\"";
+    static const char torn[] = "{\"a\0\0\0\"}}\n\0\0\n\0\0";
+    struct chain_head head;
+
+    for (uint64_t seq = 1; seq <= 3; seq++) {
+        struct device *d = file_device(at("log"), options);
+        assert_int_equal(put(d, "{\"a\":1}"), 0);
+        device_head(d, &head);
+        assert_int_equal(head.seq, seq);
+        device_free(d);
+        cleanup_close int fd = open(at("log"), O_WRONLY | O_APPEND | O_CLOEXEC);
+        assert_int_equal(write(fd, torn, sizeof torn), sizeof torn);
+        if (seq == 2)
+            assert_int_equal(rename(at("log"), at("log.1")), 0);
+    }
+}
+
 int main(void)
 {
 #define T(fn) cmocka_unit_test_setup_teardown(fn, setup, teardown)
     const struct CMUnitTest tests[] = {
         T(options_are_checked),
         T(chain_of_a_node_goes_on_without_a_stored_head),
+        T(chain_of_a_node_goes_on_before_lines_with_lost_blocks),
         T(syslog_that_hangs_costs_one_entry_its_time),
         T(fifo_that_nobody_reads_costs_one_entry_its_time),
         T(standard_output_that_nobody_reads_is_the_same),
