@@ -8,7 +8,8 @@ struct verifier {
     uint64_t line;
     uint64_t last_line;     /* of the last entry, or 0 */
     const uint8_t *last_at; /* where that entry begins, or the log */
-    struct {                /* the last entry that has read the TPM */
+    const uint8_t *old_at; /* the same for release 0.3, which takes configurations for torn lines */
+    struct {               /* the last entry that has read the TPM */
         uint64_t line;
         uint32_t boot;
         uint8_t before[SHA256_BYTES], after[SHA256_BYTES];
@@ -53,6 +54,8 @@ static int check_chain(struct verifier *v, const struct runlog_entry *entry, con
                        ": lines were removed, inserted or moved here",
                        v->line, entry->line);
     sha256(slice_of(v->last_at, (size_t)(at - v->last_at)), head);
+    if (!same(head, entry->prev) && entry->kind != RUNLOG_CONFIGURATION)
+        sha256(slice_of(v->old_at, (size_t)(at - v->old_at)), head);
     if (!same(head, entry->prev)) {
         const uint64_t first = MAX(v->last_line, 1U);
 
@@ -63,6 +66,8 @@ static int check_chain(struct verifier *v, const struct runlog_entry *entry, con
                              "one of the lines %" PRIu64 " to %" PRIu64 " was changed", first,
                              v->line);
     }
+    if (entry->kind != RUNLOG_CONFIGURATION)
+        v->old_at = at;
     v->last_at = at;
     v->last_line = v->line;
     return 0;
@@ -221,7 +226,7 @@ static bool is_converted(struct slice log)
 int runlog_verify(struct slice log, const struct runlog_expected *expected,
                   struct runlog_verdict *ret, struct buf *notes, struct err *e)
 {
-    struct verifier v = {expected, ret, notes, .last_at = log.p};
+    struct verifier v = {expected, ret, notes, .last_at = log.p, .old_at = log.p};
     struct arena a;
     int r = 0;
 

@@ -157,6 +157,22 @@ def test_configuration_files_are_logged_and_measured(rkt, log):
         assert len(log.lines) == lines
 
 
+@pytest.mark.slow
+def test_release_0_3_can_continue_behind_configurations(rkt, log):
+    """It takes them for torn lines, and needs another entry in the last 64 KiB."""
+    rkt("log", "record", "--source=" + "s" * 500, *(f"/{n:0500}=" for n in range(60)))
+    last = max(n for n, line in enumerate(log.lines) if json.loads(line)["kind"] == "anchor")
+    tail = b"".join(log.lines[last:])
+    assert len(log.lines[last]) < len(tail) < 65536
+    log.run()
+    start = json.loads(log.lines[-1]) | {"prev": hashlib.sha256(tail).hexdigest()}
+    log.lines = log.lines[:-1] + [json.dumps(start).encode() + b"\n"]
+    log.anchor()
+    assert states(log.verify()) == ["anchored"]
+    log.lines = [line.replace(b"00059", b"00060") for line in log.lines]
+    assert "was changed" in log.verify(status=1).err
+
+
 def test_a_log_without_the_boots_pcrs_still_verifies(rkt):
     stored = f"{os.path.dirname(__file__)}/stored/log-0.3"
     assert states(rkt("log", "verify", "--exclusive-pcr", f"--key={stored}.pub", f"{stored}.jsonl")) == ["anchored"]

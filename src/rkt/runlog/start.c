@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/hex.h"
 #include "rkt/fetch/config.h"
+#include "auditlog/anchor.h"
 #include "auditlog/tail.h"
 #include "tpm/counter.h"
 
@@ -159,6 +160,24 @@ int runlog_start(const struct rkt *r, const struct pod *p, const char *app, stru
     return rc < 0 ? err_wrap(e, ERR_UNAVAILABLE, "log.d requires that each start is logged") : 0;
 }
 
+/* After a fallback, release 0.3 needs a start or an anchor in the log's last two RUNLOG_LINE_MAX.
+ */
+static int log_configuration(struct starting *s, struct runlog_entry *entry, struct err *e)
+{
+    const off_t before = lseek(s->tail.fd, 0, SEEK_END);
+    const int r = append_and_extend(s, entry, e);
+    struct runlog_anchored at;
+
+    if (r < 0 || !s->tpm ||
+        lseek(s->tail.fd, 0, SEEK_END) / RUNLOG_LINE_MAX == before / RUNLOG_LINE_MAX)
+        return r;
+    runlog_tail_close(&s->tail);
+    s->tail.fd = -1;
+    if (runlog_anchor(s->tpm, s->tail.path, SLICE_EMPTY, &at, e) < 0)
+        fprintf(stderr, "rkt: warning: %s\n", e->msg);
+    return 0;
+}
+
 int runlog_record(const struct rkt *r, struct runlog_entry *entry, struct err *e)
 {
     cleanup_config struct config c = {0};
@@ -167,7 +186,7 @@ int runlog_record(const struct rkt *r, struct runlog_entry *entry, struct err *e
 
     if (rc < 0 || c.log_mode == RUNLOG_OFF)
         return rc;
-    rc = tolerate(&c, open_log(&s, e) ?: append_and_extend(&s, entry, e), "this file is not logged",
+    rc = tolerate(&c, open_log(&s, e) ?: log_configuration(&s, entry, e), "this file is not logged",
                   e);
     runlog_tail_close(&s.tail);
     tpm_close(s.tpm);
