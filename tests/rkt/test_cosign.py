@@ -2,6 +2,8 @@
 import base64
 import json
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 
@@ -286,6 +288,11 @@ def test_what_the_real_cosign_has_signed(rkt, bundle):
         trust(rkt, host, rkt.dir / "cosign.pub")
         assert "has no signature" in fetch(rkt, f"docker://{host}/app:1", 254).err
         cosign("sign", "-y", "--key=cosign.key", "--use-signing-config=false", "--tlog-upload=false", f"--new-bundle-format={bundle}", f"{host}/app:1")
+        stored = fetch(rkt, f"docker://{host}/app:1").out.strip()
+        rkt("image", "rm", stored)
+        policy = Policy(rkt)
+        assert "lists neither" in fetch(rkt, f"docker://{host}/app:1", 254).err
+        policy.allow_only(f"{host}/app --key {rkt.dir}/cosign.pub")
         fetch(rkt, f"docker://{host}/app:1")
 
 
@@ -385,3 +392,16 @@ def test_allow_refuses_what_could_never_match(rkt):
                   ["r.test", f"--key={policy.key.private}"]):
         assert "expected" in policy.command("allow", *words).stderr, words
     assert policy.path.read_text() == before
+
+
+def test_allow_takes_cosigns_name_for_docker_hub(rkt):
+    policy = Policy(rkt)
+    policy.allow_only(f"index.docker.io/team --key {policy.key.public}")
+    assert "already" in policy.command("allow", "docker.io/team", f"--key={policy.key.public}").stdout
+
+
+def test_the_built_in_digest_is_for_the_fleets_metrics_server():
+    src = pathlib.Path(__file__).parents[2] / "src"
+    images = [name for path in src.glob("fleet/kubernetes/objects/*") for name in re.findall(r"\bimage: (\S+)", path.read_text())]
+    assert images == ["registry.k8s.io/metrics-server/metrics-server:v0.8.1"], "change OWN_DIGEST in image_policy.c too"
+    assert "sha256:b2d2efaf5ac3b366ed0f839d2412a2c4279d4fc2a2a733f12c52133faed36c41" in (src / "rkt/fetch/image_policy.c").read_text()

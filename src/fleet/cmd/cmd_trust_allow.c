@@ -69,6 +69,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
     if (slice_starts(slice_str(text), SLICE_LIT("docker://")))
         text += strlen("docker://");
+    if (o->key && slice_eq_str(slice_of(text, strcspn(text, "/")), "index.docker.io"))
+        text += strlen("index.");
     int r = o->key ? take_key(f, text, o->key, &image, e) : take_digest(f, text, &image, e);
     r = r ?: policy_file_read(f, args[0], NULL, &p, e);
     if (r < 0)
