@@ -161,16 +161,17 @@ def test_a_fresh_machine_hides_nothing_also_without_records(site):
 def test_status_shows_each_way_to_hide_a_file(site):
     site.w.sh("""cd /etc; echo x >>demo/replaced; rm demo/removed; rm -r demo/opaque; mkdir demo/opaque; chmod 600 demo/private
                  touch demo/same demo/new; rm demo/pipe; mkfifo demo/pipe; install -D /dev/null tmpfiles.d/var.conf
-                 cd systemd/system
+                 cd systemd/system; install -D /dev/null ../system.control/debug-shell.service; ln -s /srv rescue.target.d
                  systemctl mask rescue.service serial-getty@x.service; systemctl enable getty@tty9.service; echo '#' >emergency.service
                  mkdir -p own.service.d stead-.service.d; touch own.service own.service.d/a.conf stead-.service.d/a.conf""")
     assert hiding(site, "w") == {
         "demo/replaced": "replaced", "demo/removed": "removed", "demo/opaque/file": "removed", "demo/private": "permissions",
         "demo/pipe": "replaced", "tmpfiles.d/var.conf": "override", "systemd/system/rescue.service": "mask",
         "systemd/system/serial-getty@x.service": "mask", "systemd/system/emergency.service": "override",
-        "systemd/system/stead-.service.d/a.conf": "drop-in"}
-    assert re.search(r"w: hides files of its release: /etc/.* and 7 more", " ".join(site.a.sh("stead status").split()))
-    assert "\nstead_fleet_hiding_files 10\n" in site.a.sh(f"curl -sk {issue_scraper(site.fleet, site.a)} https://{site.w.address}:2390/metrics")
+        "systemd/system/stead-.service.d/a.conf": "drop-in", "systemd/system/rescue.target.d": "drop-in",
+        "systemd/system.control/debug-shell.service": "override"}
+    assert re.search(r"w: hides files of its release: /etc/.* and 9 more", " ".join(site.a.sh("stead status").split()))
+    assert "\nstead_fleet_hiding_files 12\n" in site.a.sh(f"curl -sk {issue_scraper(site.fleet, site.a)} https://{site.w.address}:2390/metrics")
 
 
 def logged(machine):

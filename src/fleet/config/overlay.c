@@ -131,7 +131,14 @@ static const char *kind_of(struct search *s, const char *name)
     if ((matches("/systemd/*", name) || matches("*.d/*", name)) &&
         (overrides(s, name, name) || overrides(s, name, template_of(s, name))))
         return strcmp(describe(s, ETC, name), "symlink /dev/null") == 0 ? "mask" : "override";
-    return is_drop_in(s, name) ? "drop-in" : NULL;
+    /* systemd also prefers the units of system.control and system.attached. */
+    if (matches("/systemd/system.*/*", name) &&
+        overrides(s, name, below(s, "/systemd/system", strrchr(name, '/'))))
+        return "override";
+    /* The search follows no link to a directory of drop-ins. */
+    return is_drop_in(s, name) || (S_ISLNK(own.st_mode) && matches("/systemd/*.d", name))
+               ? "drop-in"
+               : NULL;
 }
 
 static const char *record_path(struct fleet *f, const char *path)
