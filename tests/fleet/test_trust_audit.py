@@ -1,4 +1,5 @@
 """The logs of a trusted fleet, their copies, and `stead trust audit`. The tests build on each other."""
+import base64
 import hashlib
 import json
 import shutil
@@ -55,14 +56,18 @@ def write_old_log(path: Path) -> None:
     path.write_bytes(b"".join(lines))
 
 
-def audit(server: Machine, *problems: str) -> dict[str, Any]:
-    done = server.run("stead", "trust", "audit", "--refresh", "--json", "--since=2021-01-01T00:00:00Z", status=None)
+def audit(server: Machine, *problems: str, since: str = "2021-01-01T00:00:00Z") -> dict[str, Any]:
+    done = server.run("stead", "trust", "audit", "--refresh", "--json", f"--since={since}", status=None)
     assert done.returncode < 2, done.stderr
     machines = {m["name"]: m for m in json.loads(done.stdout)["machines"]}
     found = [f"{name}: {problem}" for name, m in machines.items() for problem in m["problems"]]
     assert len(found) == len(problems) and all(map(str.startswith, found, problems)), found
     assert done.returncode == bool(problems) and "The last attempt" not in done.stdout
     return machines
+
+
+def now(machine: Machine) -> str:
+    return machine.sh("date -u +%FT%T.%NZ")
 
 
 def starts(machine: dict[str, Any]) -> list[tuple[str, bool]]:
@@ -91,6 +96,21 @@ def test_a_checkpoint_neither_wears_the_tpm_nor_passes_for_an_anchor(site: Site)
     assert (w.tpm.tool("nvread", "0x1726b74"), (w.root / RKT_LOG).read_bytes()) == before
     line = json.loads(site.a.sh(f"cat /{COPIES}/machines/w.*/record.json"))["checkpoint"]["line"]
     assert "was rewritten" in refusal(w, f"cat /{RKT_LOG} - >longer; stead rkt log verify --key=log.pem longer", stdin=line)
+
+
+def test_tpm2_checkquote_accepts_a_checkpoint(site: Site, tmp_path: Path) -> None:
+    audit(site.a)
+    checkpoint = json.loads(site.a.sh(f"cat /{COPIES}/machines/a.*/record.json"))["checkpoint"]
+    entry, key = json.loads(checkpoint["line"]), next(site.a.root.glob(f"{COPIES}/keys/a.*"))
+    for name in "quote", "quoteSignature":
+        (tmp_path / name).write_bytes(base64.b64decode(entry[name]))
+    time_ns = int(site.a.sh(f"date -d {entry['time']} +%s%N"))
+    covered = (f"{entry['prev']}{time_ns:016x}{hashlib.sha256(entry['nonce'].encode()).hexdigest()}"
+               f"{checkpoint['size']:016x}{checkpoint['vault_seq']:016x}{checkpoint['vault_hash']}")
+    for data, status in (covered, 0), (covered + "00", 1):
+        done = subprocess.run(["tpm2_checkquote", "-u", str(key), "-m", "quote", "-s", "quoteSignature", "-g", "sha256",
+                               "-q", hashlib.sha256(bytes.fromhex(data)).hexdigest()], cwd=tmp_path, capture_output=True, check=False)
+        assert done.returncode == status, done.stderr
 
 
 def test_vaults_copy_spans_long_lines_a_rotation_and_failovers(site: Site) -> None:
@@ -147,6 +167,18 @@ def test_a_laptop_finds_what_was_done_to_the_copies(site: Site, tmp_path: Path, 
     assert done.returncode == status and message in end, end
 
 
+@pytest.mark.no_sanitizer("its shadow memory exceeds the limit")
+def test_old_policies_do_not_stay_in_memory(site: Site, tmp_path: Path) -> None:
+    policy = json.loads(site.a.sh("cat policy"))
+    policy["machines"] = [{"ek": f"{n:064x}"[::-1], "role": "worker"} for n in range(1000)]
+    text = site.a.sh("cat >large; stead trust sign large --key key >&2; cat large", stdin=json.dumps(policy))
+    copy = shutil.copytree(site.b.root / COPIES, tmp_path / "logs")
+    first = next(copy.glob("policies/*"))
+    for n in range(200):
+        first.with_name(f"{n}{first.name}").write_text(text)
+    subprocess.run(["prlimit", "--data=50000000", program("stead-fleet"), "trust", "audit", copy], capture_output=True, check=True)
+
+
 def test_another_history_replaces_no_copy(site: Site) -> None:
     a, log = site.a, site.w.root / RKT_LOG
     site.w.sh(RUN)
@@ -191,6 +223,26 @@ def test_entries_that_vault_has_rotated_away_are_named(site: Site) -> None:
     site.a.sh(f"""exec 9</run/stead-fleet/log-copier.lock; flock 9; {put}; rm /{VAULT_LOG}; systemctl reload stead-vault
                   until test -s /{VAULT_LOG}; do {put}; done""")
     assert "are missing" in audit(site.a, "a: vault-")["a"]["problems"][0]
+
+
+def test_a_block_that_a_power_cut_has_zeroed_leaves_only_a_gap(site: Site) -> None:
+    a, since = site.a, now(site.a)
+    put = f"VAULT_TOKEN={site.fleet.root_token} stead vault kv put secret/small a=b"
+    a.sh(f"""exec 9</run/stead-fleet/log-copier.lock; flock 9; end=$(stat -c %s /{VAULT_LOG}); {put}
+             dd if=/dev/zero of=/{VAULT_LOG} bs=1 seek=$((end + 9)) count=99 conv=notrunc""")
+    assert "is missing" in audit(a, "a: vault-", since=since)["a"]["problems"][0]
+    audit(a, since=now(a))
+
+
+def test_a_vault_that_serves_unlogged_fails_the_audit(site: Site) -> None:
+    a, since = site.a, now(site.a)
+    site.fleet.vault(a, "audit disable stead-fleet")
+    audit(a, "a: vault was not writing", since=since)
+    assert "vault is not writing" in a.sh("stead status || true")
+    site.fleet.vault(a, f"audit enable -path=stead-fleet file file_path=/{VAULT_LOG} mode=0640 auxiliary=true "
+                        "chain=true chain_per_node=true rotate_bytes=64000000 rotate_max_files=7")
+    audit(a, "a: vault was not writing", since=since)
+    audit(a, since=now(a))
 
 
 def test_the_settings_are_watched_and_a_copy_outlives_its_machine(site: Site) -> None:

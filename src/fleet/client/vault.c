@@ -125,6 +125,13 @@ int vault_probe(struct fleet *f, struct err *e)
     return read_state(f, PROBE_TIMEOUT_MS, NULL, e);
 }
 
+int vault_probe_path(struct fleet *f, const char *path, struct err *e)
+{
+    const struct https_request rq = {.method = "GET", .path = path, .timeout_ms = PROBE_TIMEOUT_MS};
+
+    return request(f, rq, NULL, e);
+}
+
 static int join_raft(struct fleet *f, struct err *e)
 {
     int r = err_say(e, ERR_CONFIG, "vault is not initialized");

@@ -35,6 +35,8 @@ int vault_state(struct fleet *f, unsigned *ret_threshold, struct err *e);
 /* The same with a short time limit, which a busy vault may miss. It is for the reports and the
  * agent's rounds, which are repeated and must not hang with vault. */
 int vault_probe(struct fleet *f, struct err *e);
+/* Reads a path without a token, and with that limit. Returns as vault_call does. */
+int vault_probe_path(struct fleet *f, const char *path, struct err *e);
 /* Unseals it with an array of shares. A node with Raft storage that has no data first joins the
  * other servers. ERR_USAGE means that the shares are wrong or too few. */
 int vault_unseal(struct fleet *f, const struct json *shares, struct err *e);

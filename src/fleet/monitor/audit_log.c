@@ -1,5 +1,7 @@
 #include "fleet/monitor/audit_log.h"
 
+#include <sys/stat.h>
+
 #include "fleet/client/vault.h"
 
 /* All files together take 512 MB, which is about a quarter of a million requests. */
@@ -51,4 +53,23 @@ const char *audit_log_warning(struct fleet *f, const struct json *health)
     if (r == 0 && !json_get_bool(again, "audit_degraded", false))
         return NULL;
     return "one of vault's devices cannot write its audit log";
+}
+
+static off_t log_size(void)
+{
+    struct stat st;
+
+    return stat(AUDIT_LOG_FILE, &st) == 0 ? st.st_size : 0;
+}
+
+/* A standby logs nothing, so vault has to be active before and after the request. */
+bool audit_log_is_skipped(struct fleet *f)
+{
+    const off_t before = log_size();
+    struct err e = {0};
+
+    return f->roster.settings.trusted && f->self.role == ROLE_SERVER &&
+           vault_probe_path(f, "sys/health", &e) == 0 &&
+           vault_probe_path(f, VAULT_STORE "/audit-probe", &e) == ERR_PERMISSION_DENIED &&
+           log_size() == before && vault_probe_path(f, "sys/health", &e) == 0;
 }

@@ -21,5 +21,8 @@ int audit_log_enable(struct fleet *f, struct err *e);
 /* Returns a sentence if one of the audit devices fails on this server, or NULL. health is the
  * response to sys/health with check_audit. */
 const char *audit_log_warning(struct fleet *f, const struct json *health);
+/* Whether a trusted fleet's active vault is here, and serves a request without adding to
+ * AUDIT_LOG_FILE, because the device is disabled or fails. */
+bool audit_log_is_skipped(struct fleet *f);
 
 #endif

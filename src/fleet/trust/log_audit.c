@@ -11,16 +11,36 @@
 #define RKT_COPY_MAX ((size_t)256 << 20) /* This is twice what a server keeps. */
 #define NOTES_SHOWN  100                 /* A machine could have millions. */
 
+/* Only the releases are kept, because a large fleet's policies would fill the memory in a year. */
 static int read_policy(struct fleet *f, struct log_audit *audit, const char *name, struct err *e)
 {
     cleanup_pkey EVP_PKEY *key = NULL;
+    cleanup_fleet struct fleet task;
+    struct tpm_policy p = {0};
 
+    fleet_init(&task);
     if (fnmatch("*.*.json", name, 0) != 0)
         return 0;
-    return policy_file_read_key(
-               f, text_fmt(&f->a, "%s/policy%.13s.pub", audit->keys, strchr(name, '.')), &key, e)
-               ?: policy_file_read(f, text_fmt(&f->a, "%s/policies/%s", audit->dir, name), key,
-                                   &audit->policies[audit->n_policies++], e);
+    int r = policy_file_read_key(
+        &task, text_fmt(&task.a, "%s/policy%.13s.pub", audit->keys, strchr(name, '.')), &key, e);
+    r = r
+            ?: policy_file_read(&task, text_fmt(&task.a, "%s/policies/%s", audit->dir, name), key,
+                                &p, e);
+    if (r < 0)
+        return r;
+    struct tpm_release *kept = arena_alloc(&f->a, (p.n_releases + 1) * sizeof *kept);
+    if (!kept)
+        return err_say(e, ERR_LIMIT, "%s/policies is too large: move away the oldest", audit->dir);
+    for (size_t i = 0; i < p.n_releases; i++) {
+        const struct tpm_release *release = &p.releases[i];
+        kept[i] =
+            (struct tpm_release){text_copy(&f->a, slice_str(release->name)), release->not_after_s,
+                                 release->pcrs, .is_private = release->is_private};
+        memcpy(kept[i].owner, release->owner, sizeof release->owner);
+    }
+    audit->policies[audit->n_policies++] =
+        (struct tpm_policy){.releases = kept, .n_releases = p.n_releases};
+    return 0;
 }
 
 int log_audit_open(struct fleet *f, struct log_audit *audit, struct err *e)
@@ -124,7 +144,8 @@ static void take_event(const struct review *v, const struct runlog_entry *entry,
         struct slice text;
     } texts[] = {{"pod", entry->pod},       {"app", entry->app},       {"name", entry->name},
                  {"image", entry->image},   {"digest", entry->digest}, {"signer", entry->signer},
-                 {"source", entry->source}, {"path", entry->path},     {"sha256", entry->sha256}};
+                 {"source", entry->source}, {"path", entry->path},     {"sha256", entry->sha256},
+                 {"stage1", entry->stage1}};
     struct json *event =
         text_object(v->a, "kind", entry->kind == RUNLOG_START ? "start" : "configuration", "time",
                     time_text(v->a, entry->time_ns), NULL);
@@ -240,6 +261,23 @@ static int review_rkt(struct review *v, EVP_PKEY *key, struct err *e)
     return r;
 }
 
+/* Whether the fault is a gap that has ended before the time of the audit begins. */
+static bool is_earlier_gap(const struct review *v, FILE *file, const struct chain_fault *fault)
+{
+    cleanup_free char *line = NULL;
+    char time[64];
+    size_t size = 0;
+    uint64_t ns;
+
+    if (fault->kind != CHAIN_MISSING || fseek(file, 0, SEEK_SET) < 0)
+        return false;
+    for (uint64_t i = 0; i < fault->line; i++)
+        if (getline(&line, &size, file) < 0)
+            return false;
+    return line && sscanf(line, "{\"time\":\"%63[^\"]", time) == 1 &&
+           rfc3339_read(slice_str(time), &ns) == 0 && ns < v->audit->since_ns;
+}
+
 static int review_vault(const struct review *v, struct err *e)
 {
     const struct chain_head *end = &v->checkpoint.vault;
@@ -255,10 +293,11 @@ static int review_vault(const struct review *v, struct err *e)
             return err_set(e, -errno, "open %s", c.segments[i].path);
         chain.nfaults = 0;
         r = audit_chain_verify(file, SLICE_EMPTY, &chain, e);
-        (void)fclose(file);
         for (size_t k = 0; k < MIN(chain.nfaults, (uint64_t)CHAIN_FAULTS_KEPT); k++)
-            add_problem(v, text_fmt(v->a, "%s: %s", strrchr(c.segments[i].path, '/') + 1,
-                                    chain_fault_text(&chain.faults[k], text, sizeof text)));
+            if (chain.nfaults > CHAIN_FAULTS_KEPT || !is_earlier_gap(v, file, &chain.faults[k]))
+                add_problem(v, text_fmt(v->a, "%s: %s", strrchr(c.segments[i].path, '/') + 1,
+                                        chain_fault_text(&chain.faults[k], text, sizeof text)));
+        (void)fclose(file);
     }
     if (r < 0)
         return r;
@@ -292,6 +331,10 @@ static int review(struct fleet *f, struct review *v, const char *id, struct err 
     json_set_cstr(v->report, "copied", json_cstr(v->a, copied));
     if (*refusal)
         add_problem(v, refusal);
+    const uint64_t unlogged_ns = (uint64_t)json_get_i64(record, "unlogged_ns", 0);
+    if (unlogged_ns > v->audit->since_ns)
+        add_problem(v, text_fmt(v->a, "vault was not writing its audit log, most recently at %s",
+                                time_text(v->a, unlogged_ns)));
     if (json_get(v->audit->members, id) && copied_s < v->audit->now_s - v->audit->max_age_s)
         add_problem(v, text_fmt(v->a, "its copy is stale, from %s%s%s", copied,
                                 *failure ? ": " : "", failure));

@@ -164,6 +164,10 @@ static int copy_logs(const struct turn *t, struct err *e)
     const struct runlog_checkpoint checkpoint = log_checkpoint_read(a, response);
     const struct runlog_expected expected = {key, .nonce = slice_str(nonce),
                                              .checkpoint = &checkpoint};
+    const bool unlogged = json_get_bool(response, "unlogged", false);
+    json_set_cstr(t->record, "unlogged", json_bool(a, unlogged));
+    if (unlogged)
+        json_set_cstr(t->record, "unlogged_ns", json_i64(a, (int64_t)clock_wall_ns(&clock_system)));
     for (enum log_kind k = 0; r == 0 && k < LOG_KINDS; k++)
         r = copy_log(t, &copies[k], &expected, e);
     if (r < 0)
@@ -207,10 +211,15 @@ static int take_turn(const struct run *run, const struct machine *m, struct err 
     const int64_t copied_s = json_get_i64(json_get(t.record, "request"), "time_s", 0);
     const int64_t age_s = llabs(fleet_now_s() - (copied_s ?: m->tpm.since_s));
     if (r < 0 ||
-        (!run->all && copied_s && age_s < run->period_s && !json_get_str(t.record, "failure").n))
+        (!run->all && copied_s && age_s < run->period_s && !json_get_str(t.record, "failure").n &&
+         !json_get_bool(t.record, "unlogged", false)))
         return r;
     const int result = copy_logs(&t, &why);
     r = end_turn(&t, path, result, result < 0 ? why.msg : "", e);
+    if (r == 0 && result == 0 && json_get_bool(t.record, "unlogged", false))
+        return err_say(
+            e, ERR_CONFIG,
+            "vault is not writing its audit log: its device stead-fleet is disabled or fails");
     if (r < 0 || result == 0)
         return r;
     const char *refusal = text_member(&f.a, t.record, "refusal");

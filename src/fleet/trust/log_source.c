@@ -86,7 +86,9 @@ static int scan_vault_file(FILE *file, bool take_any, struct part *p)
     int r = 1;
 
     for (ssize_t n; p->data.n < p->data.max && (n = getline(&line, &size, file)) > 0;) {
-        if (line[n - 1] != '\n' || chain_line_head(slice_of(line, (size_t)n - 1), &p->head) < 0)
+        /* A line with zeros has lost a block in a power cut, and would stop the copy for good. */
+        if (line[n - 1] != '\n' || memchr(line, 0, (size_t)n) ||
+            chain_line_head(slice_of(line, (size_t)n - 1), &p->head) < 0)
             continue;
         if (p->head.seq >= p->to || (r == 1 && !take_any && p->head.seq > p->from))
             break;
@@ -222,6 +224,7 @@ int log_source_checkpoint(struct fleet *f, const struct json *body, struct json 
 
     if (bytes.n != SHA256_BYTES)
         return err_say(e, ERR_USAGE, "expected a nonce of %d bytes", SHA256_BYTES);
+    const bool unlogged = audit_log_is_skipped(f);
     int r = check_trusted(f, e) ?: f->self.role == ROLE_SERVER ? read_vault(&end, e) : 0;
     struct runlog_checkpoint checkpoint = {.vault = end.head};
     r = r ?: check_tpm(f, json_get_str(body, "ek"), e);
@@ -229,5 +232,6 @@ int log_source_checkpoint(struct fleet *f, const struct json *body, struct json 
     r = r ?: anchor_boot(tpm, nonce, e);
     r = r ?: runlog_checkpoint(tpm, RUNLOG_FILE, nonce, &checkpoint, &line, e);
     *ret = log_checkpoint_json(&f->a, &checkpoint);
+    json_set_cstr(*ret, "unlogged", json_bool(&f->a, unlogged));
     return r;
 }
