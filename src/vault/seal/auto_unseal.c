@@ -15,6 +15,7 @@
 #define RETRY_MAX_MS    5000   /* as in Vault */
 #define RETRY_OPEN_MS   60000  /* The root key came but did not open, which logs by itself. */
 #define CHECK_EVERY_MS  600000 /* as in Vault */
+#define WATCH_EVERY_MS  2000   /* Whoever has applied a policy may restart the server next. */
 #define LOG_AGAIN_MS    60000  /* A failure that lasts is logged this often. */
 #define DESCRIPTION_MAX 1024   /* of the stored seal, which is only compared and logged */
 #define NEVER           UINT64_MAX
@@ -275,10 +276,11 @@ static void *run(void *ctx)
             renew(s, &enabled, s->enabled);
         if (disabled.due_ms <= now_ms())
             renew(s, &disabled, needs_disabled(v) ? s->disabled : NULL);
-        if (main_task.due_ms <= now_ms())
+        if ((s->tpm && tpm_seal_policy_changed(s->tpm)) || main_task.due_ms <= now_ms())
             (s->tpm ? unseal_or_check_by_tpm : unseal_or_check)(v, &main_task);
         uint64_t renewal_ms = MIN(enabled.due_ms, disabled.due_ms);
-        if (sleep_until(s, MIN(main_task.due_ms, renewal_ms)))
+        uint64_t check_ms = MIN(main_task.due_ms, s->tpm ? now_ms() + WATCH_EVERY_MS : NEVER);
+        if (sleep_until(s, MIN(check_ms, renewal_ms)))
             main_task.due_ms = 0;
     }
     if (s->tpm)

@@ -1,6 +1,7 @@
 #include "vault/seal/tpm_seal.h"
 
 #include <stdatomic.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/file.h"
@@ -17,6 +18,7 @@ struct tpm_seal {
     bool is_bound;        /* The shares have admitted this binding, or it has opened the file. */
     struct tpm_binding binding;
     uint8_t root_hash[SHA256_BYTES]; /* It is of the key in the file, or zero if a write is due. */
+    struct timespec policy_changed;
 };
 
 struct tpm_seal *tpm_seal_new(const struct tpm_seal_conf *c)
@@ -31,6 +33,17 @@ struct tpm_seal *tpm_seal_new(const struct tpm_seal_conf *c)
 void tpm_seal_allow_binding(struct tpm_seal *t)
 {
     atomic_store(&t->may_bind, true);
+}
+
+/* A new key comes with a new policy, so one file shows both. */
+bool tpm_seal_policy_changed(struct tpm_seal *t)
+{
+    const struct timespec before = t->policy_changed;
+    struct stat st;
+
+    t->policy_changed =
+        t->conf->policy && stat(t->conf->policy, &st) == 0 ? st.st_ctim : (struct timespec){0};
+    return before.tv_sec != t->policy_changed.tv_sec || before.tv_nsec != t->policy_changed.tv_nsec;
 }
 
 /*

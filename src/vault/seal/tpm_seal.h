@@ -34,6 +34,8 @@ struct tpm_seal *tpm_seal_new(const struct tpm_seal_conf *c);
 /* Notes that the shares have unsealed the server. Any thread may call it. */
 void tpm_seal_allow_binding(struct tpm_seal *t);
 
+/* Whether the policy's file has changed since the last call. It does not use the TPM. */
+bool tpm_seal_policy_changed(struct tpm_seal *t);
 /* Checks the TPM and the policy, without touching the key. */
 int tpm_seal_probe(const struct tpm_seal *t, struct err *e);
 /* Gets the key from the file, for unsealing the server. */
