@@ -324,7 +324,8 @@ static int review(struct fleet *f, struct review *v, const char *id, struct err 
     const struct slice ek = text_member_bytes(v->a, v->request, "ek");
     if (ek.n != SHA256_BYTES || !slice_eq_str(json_get_str(v->request, "machine"), id))
         return err_say(e, ERR_NOT_FOUND, "its logs are missing: %s",
-                       *failure ? failure : "if it has just joined, give --refresh");
+                       *failure ? failure
+                                : "it is not attested, or so new that the audit needs --refresh");
     v->ek = ek.p;
     const int64_t copied_s = json_get_i64(v->request, "time_s", 0);
     const char *copied = time_text(v->a, (uint64_t)copied_s * NS_PER_S);
@@ -335,7 +336,9 @@ static int review(struct fleet *f, struct review *v, const char *id, struct err 
     if (unlogged_ns > v->audit->since_ns)
         add_problem(v, text_fmt(v->a, "vault was not writing its audit log, most recently at %s",
                                 time_text(v->a, unlogged_ns)));
-    if (json_get(v->audit->members, id) && copied_s < v->audit->now_s - v->audit->max_age_s)
+    /* A copy that a wrong clock has dated ahead must not stay fresh until then. */
+    if (json_get(v->audit->members, id) && (copied_s < v->audit->now_s - v->audit->max_age_s ||
+                                            copied_s > fleet_now_s() + v->audit->max_age_s))
         add_problem(v, text_fmt(v->a, "its copy is stale, from %s%s%s", copied,
                                 *failure ? ": " : "", failure));
     else if (*failure && !*refusal)

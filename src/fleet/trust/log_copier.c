@@ -29,7 +29,8 @@ struct run {
     int64_t period_s;
     uint64_t share[LOG_KINDS]; /* Bytes for each machine. */
     atomic_size_t next, failing;
-    struct err problem; /* It belongs to the thread that first raises `failing`. */
+    atomic_int record_error; /* An audit cannot learn this failure from the records. */
+    struct err problem;      /* It belongs to the thread that first raises `failing`. */
 };
 
 /* One machine's part in a run. */
@@ -198,7 +199,7 @@ static int end_turn(const struct turn *t, const char *path, int result, const ch
 }
 
 /* It fails only with what an operator should see. */
-static int take_turn(const struct run *run, const struct machine *m, struct err *e)
+static int take_turn(struct run *run, const struct machine *m, struct err *e)
 {
     cleanup_fleet struct fleet f;
     struct err why = {0};
@@ -216,6 +217,8 @@ static int take_turn(const struct run *run, const struct machine *m, struct err 
         return r;
     const int result = copy_logs(&t, &why);
     r = end_turn(&t, path, result, result < 0 ? why.msg : "", e);
+    if (r < 0)
+        run->record_error = r;
     if (r == 0 && result == 0 && json_get_bool(t.record, "unlogged", false))
         return err_say(
             e, ERR_CONFIG,
@@ -311,7 +314,7 @@ int log_copier_run(struct fleet *f, bool all, struct err *e)
     cleanup_close int lock = fleet_lock("log-copier", STALLED_S * 1000, e);
     pthread_t threads[THREADS_MAX];
     size_t started = 0;
-    const int r = lock < 0 ? lock : prepare(f, &run, e);
+    int r = lock < 0 ? lock : prepare(f, &run, e);
 
     while (r == 0 && started + 1 < MIN(f->roster.n, (size_t)THREADS_MAX) &&
            pthread_create(&threads[started], NULL, take_turns, &run) == 0)
@@ -323,6 +326,8 @@ int log_copier_run(struct fleet *f, bool all, struct err *e)
     const char *problem = r < 0 ? text_fmt(&f->a, "the logs: %s", e->msg) : run.problem.msg;
     if (run.failing > 1)
         problem = text_fmt(&f->a, "%s (and %zu more)", problem, run.failing - 1);
+    if (run.record_error)
+        r = err_set(e, run.record_error, "write to " COPIES_DIR);
     struct json *state = text_object(&f->a, "problem", problem, NULL);
     json_set_cstr(state, "uptime_s", json_i64(&f->a, uptime_s()));
     return write_text(f, PROBLEM_FILE, json_text(&f->a, state), r < 0 ? NULL : e) ?: r;
