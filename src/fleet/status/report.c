@@ -8,6 +8,7 @@
 #include "fleet/backup/backup_timer.h"
 #include "fleet/balancer/balancer.h"
 #include "fleet/client/api.h"
+#include "fleet/client/host.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
@@ -392,8 +393,10 @@ int report_check_self(struct fleet *f, struct err *e)
 
     if (!f->roster.settings.trust.required)
         return report_check(report_make(f), e);
-    /* Only the agent knows whether the fleet has accepted what this machine has booted. */
-    if (api_call(f, &f->self, "/v1/report", NULL, API_TIMEOUT_MS, &report, e) < 0)
+    /* Only the agent knows whether the fleet has accepted what this machine has booted. A cloned
+     * disk must not ask the original's. */
+    if (host_check_address(f->self.address, e) < 0 ||
+        api_call(f, &f->self, "/v1/report", NULL, API_TIMEOUT_MS, &report, e) < 0)
         return err_wrap(e, ERR_UNAVAILABLE, "ask this machine's agent");
     return report_check(report, e);
 }
