@@ -1,9 +1,11 @@
 """`stead init --trusted`, on machines with a software TPM each. The tests build on each other."""
 import json
+import shutil
 import types
 
 import pytest
 
+from harness.calendar import Calendar
 from harness.eventlog import boot
 from harness.fleet import Fleet, machines_with_tpms, refusal, signed_policy, wait_ready
 from harness.images import aci
@@ -40,6 +42,13 @@ def power_on(machine):
     machine.tpm.path.chmod(0o666)
     machine.tpm.measure(14, machine.name.encode())
     machine.boot()
+
+
+def replace_tpm(machine):
+    machine.poweroff()
+    machine.tpm.tool("changeeps")
+    machine.tpm.clear()
+    power_on(machine)
 
 
 def cut_power(*machines):
@@ -108,10 +117,7 @@ def test_the_audit_passes_after_a_tpm_was_replaced(site):
     a, w = site.a, site.w
     signed_policy(a, "one", w)
     a.sh("stead trust audit --refresh")
-    w.poweroff()
-    w.tpm.tool("changeeps")
-    w.tpm.clear()
-    power_on(w)
+    replace_tpm(w)
     a.until("stead trust audit --refresh | grep 'its TPM was replaced'")
     policy = json.loads(a.sh("cat policy"))
     warning = w.sh("cat >policy; stead trust learn policy 2>&1", stdin=json.dumps(policy))
@@ -126,6 +132,12 @@ def test_the_audit_passes_after_a_tpm_was_replaced(site):
     assert a.until("stead trust audit --refresh >audit; grep -q '^Former machine w' audit; cat audit").count("example.com/app") == 2
 
 
+def test_a_cloned_disk_is_not_ready(site):
+    shutil.copytree(site.w.root / "var/lib/stead-fleet", site.b.root / "clone")
+    clone = "unshare -m sh -ec 'mount --bind /clone /var/lib/stead-fleet; stead ready'"
+    assert f"no interface of this machine has {site.w.address}" in refusal(site.b, clone)
+
+
 def test_a_server_leaves_and_is_restored(site):
     a, b = site.a, site.b
     b.sh(f"""test -e {SEALED_KEY}; stead leave; test ! -e {SEALED_KEY}; test ! -L /etc/rkt/trust-policy
@@ -133,5 +145,32 @@ def test_a_server_leaves_and_is_restored(site):
     a.sh("stead backup; cp /var/backups/stead/*.tar /root/backup")
     (b.root / "root/backup").write_bytes((a.root / "root/backup").read_bytes())
     a.poweroff()
-    b.sh("stead restore --set-data-aside /root/backup; test -e /etc/rkt/trust-policy/policy.json", stdin="\n".join(site.fleet.keys))
+    replace_tpm(b)
+    said = b.sh("""touch /run/stead-os/recovery-key; stead restore --set-data-aside /root/backup
+                   cp /etc/rkt/trust-policy/policy.json policy""", stdin="\n".join(site.fleet.keys))
+    assert "stead trust recovery-key" in said and "does not list the TPM" in said
+    shutil.copy(a.root / "key", b.root)
+    b.sh("stead trust learn policy --role server; stead trust sign policy --key key; stead trust apply policy --force")
     cut_power(b)
+
+
+def test_a_new_signing_key_needs_a_new_seal(site):
+    b = site.b
+    b.sh("rm key")
+    signed_policy(b, "one")
+    advice = "systemctl restart stead-vault; stead unseal"
+    assert advice in b.sh("stead trust apply policy --key public --replace-key --force")
+    b.until("stead status --all | grep 'would not unseal'")
+    b.sh(advice, stdin="\n".join(site.fleet.keys))
+    cut_power(b)
+
+
+def test_the_audit_notices_a_failing_disk_and_a_wrong_clock(site):
+    b = site.b
+    b.until("stead trust audit --refresh | grep '^Machine b, copied at 2'")
+    copies = "/var/lib/stead-fleet/logs/machines"
+    assert "Read-only" in refusal(b, f"unshare -m sh -ec 'mount -o bind,ro {copies} {copies}; stead trust audit --refresh'")
+    calendar = Calendar()
+    calendar.add(b)
+    calendar.write(b, wrong_by_s=-3600)
+    b.sh("stead trust audit | grep '^  b\\..*is stale'")

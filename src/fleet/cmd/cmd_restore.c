@@ -14,6 +14,8 @@
 #include "fleet/machine/standalone.h"
 #include "fleet/pki/ca.h"
 #include "fleet/trust/trusted.h"
+#include "fleet/trust/trust.h"
+#include "fleet/trust/recovery_key.h"
 
 #define PROBE_MS         1500 /* It allows for one lost packet. */
 #define HELLO_TIMEOUT_MS 5000
@@ -163,6 +165,13 @@ static int print_result(struct fleet *f, const struct manifest *m, struct err *e
             "(%s).\nOtherwise, type 'stead move --server %s' on each. Release 0.3 lacks that "
             "command, so upgrade such a worker first.\n",
             addresses, f->self.address);
+    recovery_key_advise(f);
+    struct err why = {0};
+    if (trust_check_self(f, &why) < 0)
+        printf(
+            "\nThis server gets no further certificates: %s.\nAdd it to a copy of " TPM_POLICY_FILE
+            " with 'stead trust learn --role server', and sign and apply that.\n",
+            why.msg);
     return r;
 }
 

@@ -183,6 +183,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         puts(o->dry_run
                  ? "The fleet would take this policy."
                  : "The fleet has this policy now. Each machine fetches it in its next round.");
+    if (r == 0 && !o->dry_run && o->replace_key && f->roster.settings.trusted)
+        puts("With a new key, the TPMs no longer unseal vault. To seal it anew, type\n"
+             "'systemctl restart stead-vault; stead unseal' on one server at a time.");
     return r;
 }
 

@@ -54,12 +54,7 @@ static bool is_unsealed(const struct report *report)
 /* A sealed vault may be the first sign that this server has booted something else. */
 static int check_attested(struct fleet *f, struct err *e)
 {
-    struct machine self = *(roster_find_key(&f->roster, f->self.key) ?: &f->self);
-    struct claim claim;
-
-    if (!f->roster.settings.trust.required ||
-        (trust_verify_self(f, SUBJECT_UNSEAL, &claim, e) == 0 &&
-         trust_decide(f, &claim, true, &self, e) == 0))
+    if (trust_check_self(f, e) == 0)
         return 0;
     return err_wrap(e, ERR_PERMISSION_DENIED,
                     "this server is not attested, so give it the keys, with --force, only if you "

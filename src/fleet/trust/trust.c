@@ -236,3 +236,14 @@ int trust_send_shares(struct fleet *f, const struct machine *to, const struct js
     json_set_cstr(body, "keys", json_clone(&f->a, shares));
     return api_call(f, to, "/v1/unseal", body, API_TIMEOUT_MS, ret, e);
 }
+
+int trust_check_self(struct fleet *f, struct err *e)
+{
+    struct machine self = *(roster_find_key(&f->roster, f->self.key) ?: &f->self);
+    struct claim claim;
+
+    if (!f->roster.settings.trust.required)
+        return 0;
+    return trust_verify_self(f, SUBJECT_UNSEAL, &claim, e)
+               ?: trust_decide(f, &claim, true, &self, e);
+}

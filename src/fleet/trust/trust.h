@@ -45,6 +45,8 @@ int trust_decide(struct fleet *f, const struct claim *proven, bool invited, stru
 /* The same with what trust_read_policy has given. */
 int trust_decide_by(struct fleet *f, const struct tpm_policy *policy, const struct claim *proven,
                     bool invited, struct machine *m, struct err *e);
+/* Returns 0 if this server fits the policy or needs none, and otherwise a negative code. */
+int trust_check_self(struct fleet *f, struct err *e);
 /* Decides whether a member gets these certificates, or a secret if csrs is NULL, and records its
  * attestation. Returns 0, ERR_USER_NOT_FOUND, a failure of etcd, or what trust_decide does. */
 int trust_check_member(struct fleet *f, const struct machine *member, const struct json *csrs,
