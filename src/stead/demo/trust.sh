@@ -194,11 +194,11 @@ scene_refusal() {
     check "the kernel differs" answer_has .linux
     must "the hour is shortened" show a 'stead config set suspend-after 2m'
     must "the servers suspend d" eventually a 'sleep 5; stead trust machines --json | grep suspended'
-    check "status says why" succeeds_with PCR fails show a 'stead status'
+    check "status says why" succeeds_with PCR fails show a 'stead status --all | grep attested'
     must "the suspension reaches vault" eventually d "! $read"
     check "d cannot read the secret" fails show d "$read"
     must "d is removed" show a 'stead remove --force d; stead config set suspend-after 1h'
-    check "d cannot join again" succeeds_with PCR fails show d "stead leave --force &>/dev/null; $join_line"
+    check "d cannot join again" succeeds_with PCR fails show d "stead leave --local >/dev/null; $join_line"
     must "d is turned off" vms poweroff d
 }
 
