@@ -64,7 +64,7 @@ static void stop(struct http_transfer *t)
     t->state = TRANSFER_IDLE;
 }
 
-static void free_headers(struct curl_slist *list)
+void transfer_free_headers(struct curl_slist *list)
 {
     for (struct curl_slist *it = list; it; it = it->next)
         explicit_bzero(it->data, strlen(it->data));
@@ -81,8 +81,9 @@ void http_transfer_free(struct http_transfer *t)
         t->session->spare = take_ptr(&t->curl);
     }
     libcurl.easy_cleanup(t->curl);
-    free_headers(t->headers);
-    free_headers(t->anonymous_headers);
+    transfer_free_headers(t->headers);
+    transfer_free_headers(t->signed_headers);
+    transfer_free_headers(t->anonymous_headers);
     session_url_deinit(&t->first);
     session_url_deinit(&t->current);
     session_url_deinit(&t->next);

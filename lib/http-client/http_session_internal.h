@@ -27,6 +27,9 @@ void session_url_init(struct session_url *u, const char *text);
 /* The URL that a Location header means (RFC 3986, section 5). base is a valid URL. */
 void session_url_resolve(struct session_url *u, const struct session_url *base,
                          const char *location, bool path_as_is);
+/* The Host header, and the path with its query, that libcurl sends for a valid URL; free(). */
+char *session_url_authority(const struct session_url *u);
+char *session_url_target(const struct session_url *u, bool path_as_is);
 void session_url_deinit(struct session_url *u);
 
 /*
@@ -49,6 +52,7 @@ struct http_transfer {
     size_t skipped;                   /* bytes of that redirect's body */
 
     struct curl_slist *headers, *anonymous_headers; /* with and without credentials */
+    struct curl_slist *signed_headers; /* headers with the current request's AWS signature */
     bool has_credentials;
     bool anonymous; /* the current request goes without them */
     struct http_result result;
@@ -56,6 +60,8 @@ struct http_transfer {
 
 /* Sets headers, anonymous_headers and has_credentials. */
 void transfer_copy_headers(struct http_transfer *t, const char *const *lines);
+/* Zeroes and frees a list, which may be NULL. */
+void transfer_free_headers(struct curl_slist *list);
 /* Prepares t->curl for the current request, except for the callback that takes the body. */
 void transfer_set_options(struct http_transfer *t);
 

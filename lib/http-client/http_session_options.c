@@ -2,9 +2,10 @@
  * What libcurl is told about one request.
  */
 #include "base/clock.h"
+#include "http-client/aws_sign.h"
 #include "http-client/http_session_internal.h"
 
-/* S3 wants the hash of the body, which libcurl 7.88 does not send by itself. */
+/* S3 wants the hash of the body in a header, even if there is no body. */
 #define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
 /* PUT and POST without a body still say Content-Length: 0. */
@@ -135,13 +136,40 @@ static void set_limits(const struct http_transfer *t)
     }
 }
 
-static void set_aws_key(CURL *curl, const struct http_aws_key *key)
+/* A signature holds for one URL and a few minutes, so each redirect and retry gets its own. */
+static struct curl_slist *sign_headers(struct http_transfer *t)
 {
-    cleanup_free char *provider = xasprintf("aws:amz:%s:s3", key->region ?: "us-east-1");
+    const struct http_aws_key *key = &t->conf.aws;
+    cleanup_free char *host = session_url_authority(&t->current);
+    cleanup_free char *target = session_url_target(&t->current, t->session->conf.path_as_is);
+    cleanup_free const char **lines = xcalloc(1, sizeof *lines);
+    char date[AWS_DATE_CHARS];
+    size_t n = 0;
 
-    libcurl.easy_setopt(curl, CURLOPT_AWS_SIGV4, provider);
-    libcurl.easy_setopt(curl, CURLOPT_USERNAME, key->id);
-    libcurl.easy_setopt(curl, CURLOPT_PASSWORD, key->secret);
+    transfer_free_headers(take_ptr(&t->signed_headers));
+    for (const struct curl_slist *h = t->headers; h; h = h->next) {
+        append(&t->signed_headers, h->data);
+        if (strncasecmp(h->data, "x-amz-", 6) != 0 && strncasecmp(h->data, "Content-", 8) != 0)
+            continue;
+        lines = xrealloc(lines, (n + 2) * sizeof *lines);
+        lines[n++] = h->data;
+        lines[n] = NULL;
+    }
+    const struct aws_signing signing = {.key_id = key->id,
+                                        .secret = key->secret,
+                                        .region = key->region ?: AWS_DEFAULT_REGION,
+                                        .service = "s3",
+                                        .method = t->conf.method,
+                                        .host = slice_str(host),
+                                        .target = slice_str(target),
+                                        .headers = lines,
+                                        .body_sha256 =
+                                            t->conf.file.size ? t->conf.file.sha256 : EMPTY_SHA256,
+                                        .now_ns = clock_wall_ns(&clock_system)};
+    cleanup_free char *authorization = aws_sign(&signing, date);
+    append(&t->signed_headers, date);
+    append(&t->signed_headers, authorization);
+    return t->signed_headers;
 }
 
 static size_t read_file(char *p, size_t size, size_t count, void *file)
@@ -160,7 +188,7 @@ static void set_file(CURL *curl, const struct http_file *file)
     libcurl.easy_setopt(curl, CURLOPT_READDATA, file);
 }
 
-static void set_message(const struct http_transfer *t)
+static void set_message(struct http_transfer *t)
 {
     const struct http_transfer_conf *c = &t->conf;
 
@@ -174,8 +202,8 @@ static void set_message(const struct http_transfer *t)
     libcurl.easy_setopt(t->curl, CURLOPT_USERAGENT, t->session->conf.user_agent);
     libcurl.easy_setopt(t->curl, CURLOPT_HTTPHEADER,
                         t->anonymous ? t->anonymous_headers : t->headers);
-    if (c->aws.id && !t->anonymous)
-        set_aws_key(t->curl, &c->aws);
+    if (c->aws.id && !t->anonymous && t->current.parsed)
+        libcurl.easy_setopt(t->curl, CURLOPT_HTTPHEADER, sign_headers(t));
     if (c->range_from) {
         cleanup_free char *range = xasprintf("%" PRIu64 "-", c->range_from);
         libcurl.easy_setopt(t->curl, CURLOPT_RANGE, range);

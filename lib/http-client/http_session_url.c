@@ -72,6 +72,25 @@ void session_url_resolve(struct session_url *u, const struct session_url *base,
         keep_login(u, base);
 }
 
+char *session_url_authority(const struct session_url *u)
+{
+    cleanup_free char *port = get_part(u->parsed, CURLUPART_PORT, CURLU_NO_DEFAULT_PORT);
+
+    return xasprintf("%s%s%s", u->host, port ? ":" : "", port ?: "");
+}
+
+char *session_url_target(const struct session_url *u, bool path_as_is)
+{
+    CURLU *url = checked(libcurl.url());
+
+    libcurl.url_set(url, CURLUPART_URL, u->text,
+                    CURLU_GUESS_SCHEME | (path_as_is ? CURLU_PATH_AS_IS : 0));
+    cleanup_free char *path = get_part(url, CURLUPART_PATH, 0);
+    cleanup_free char *query = get_part(url, CURLUPART_QUERY, 0);
+    libcurl.url_cleanup(url);
+    return xasprintf("%s%s%s", path ?: "/", query ? "?" : "", query ?: "");
+}
+
 void session_url_deinit(struct session_url *u)
 {
     libcurl.url_cleanup(u->parsed);

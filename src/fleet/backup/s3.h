@@ -1,7 +1,7 @@
 /*
  * s3: copies a file to an S3 store or from it, in pieces, with progress on standard error.
  *
- * libcurl signs the requests. No redirect is followed, and no credentials are looked for.
+ * No redirect is followed, and no credentials are looked for.
  */
 #ifndef FLEET_S3_H
 #define FLEET_S3_H

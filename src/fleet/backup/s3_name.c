@@ -7,7 +7,7 @@
 #define LOCATION_MAX 1024 /* S3 allows a key so many bytes. */
 #define LABEL_MAX    63 /* Buckets and regions become labels in DNS, and error codes are shorter. */
 
-/* Releases of libcurl differ in how they sign escaped characters, and all drop "." and "..". */
+/* The path goes into a URL unescaped, and libcurl drops "." and "..". */
 static bool is_plain_path(const char *path)
 {
     return !path[strspn(path, ALNUM "-_./")] && !strstr(path, "//") && !strstr(path, "/.");
