@@ -60,6 +60,7 @@ dep_qrencode = dependency('libqrencode')
 dep_systemd = dependency('libsystemd')
 dep_zlib = dependency('zlib')
 dep_sodium = dependency('libsodium')
+dep_pkcs11 = dependency('p11-kit-1', include_type: 'system').partial_dependency(compile_args: true, includes: true)
 dep_tss2 = dependency('tss2-esys')
 dep_cmocka = dependency('cmocka', required: get_option('tests'))
 if dep_cmocka.found() and dep_cmocka.version().version_compare('<2') # which has it by the older name alone

@@ -15,6 +15,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).parent))
 import pytest  # noqa: E402
 
 from harness.api import Api  # noqa: E402
+from harness.aws import Aws, moto_server  # noqa: E402
 from harness.build import sanitized  # noqa: E402
 from harness.ctl import Ctl  # noqa: E402
 from harness.server import Server, etcd_binary  # noqa: E402
@@ -50,6 +51,19 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if (mark := item.get_closest_marker("no_sanitizer")) and sanitized():
             item.add_marker(pytest.mark.skip(**mark.kwargs))
+
+
+@pytest.fixture(scope="module")
+def moto():
+    with moto_server() as port:
+        yield port
+
+
+@pytest.fixture
+def aws(moto):
+    """An account of AWS with nothing but an administrator."""
+    with Aws(moto) as account:
+        yield account
 
 
 @pytest.fixture

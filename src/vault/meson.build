@@ -21,8 +21,8 @@ subdir('import')
 cc_m = cc.find_library('m')
 vault_needs = [dep_io, dep_net, dep_dns_query, dep_crypto, dep_jwt, dep_template, dep_sockaddr, dep_lmdb, dep_threads, dep_http_client_linked, dep_ldap, dep_pq,
   dep_mariadb.partial_dependency(link_args: true, links: true),
-  dep_gpgme, dep_bcrypt, dep_etcd_client, dep_kube, dep_raft, dep_tar, dep_tpm, dep_wal, dep_web, dep_png, dep_qrencode, dep_yaml, dep_zlib, cc_m]
-lib_vault = static_library('vault', vault_sources, link_whole: lib_vault_mysql, include_directories: inc, dependencies: vault_needs)
+  dep_aws, dep_gpgme, dep_bcrypt, dep_etcd_client, dep_kube, dep_raft, dep_tar, dep_tpm, dep_wal, dep_web, dep_png, dep_qrencode, dep_yaml, dep_zlib, cc_m]
+lib_vault = static_library('vault', vault_sources, link_whole: [lib_vault_mysql, lib_vault_pkcs11], include_directories: inc, dependencies: vault_needs)
 dep_vault = declare_dependency(link_with: [lib_vault, lib_auditlog], dependencies: vault_needs)
 foreach t : vault_tests
   unit_tests += [['vault', 'vault_' + t[0], t[1], dep_vault]]

@@ -32,8 +32,8 @@ def vault_binary():
 
 
 def inherited_environment():
-    """VAULT_x and BAO_x are configuration: only a test may set them."""
-    return {k: v for k, v in os.environ.items() if not k.startswith(("VAULT_", "BAO_"))}
+    """VAULT_x, BAO_x and AWS_x are configuration: only a test may set them."""
+    return {k: v for k, v in os.environ.items() if not k.startswith(("VAULT_", "BAO_", "AWS_")) or k in VAULT_ENVIRONMENT}
 
 
 class Answer:

@@ -14,6 +14,7 @@ scripts/conda-peers installs some of them, and ./dev unpacks Debian's Prometheus
   PEER_BUILDAH                        buildah 1.28
   PEER_PODMAN, PEER_COSIGN            podman 4.3 and cosign 3
   PEER_CHAOS                          `chaos` of Chaos Toolkit 1.19, installed with jsonpath2
+  PEER_MOTO                           `moto_server` of PyPI's moto[server] 5, which tests/vault uses too
   PEER_GOSS, PEER_GOSS_SOURCE         Goss 0.4.9, and a checkout of it for its own tests
   PEER_BASELINES                      a directory with dev-sec's linux-, ssh-, nginx- and postgres-baseline and cis-dil-benchmark
   PEER_EVENT_LOGS                     a directory of firmware's binary event logs with SHA-256, as tpm2-tools and Keylime have them

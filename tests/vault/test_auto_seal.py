@@ -335,7 +335,7 @@ def test_a_seal_that_does_not_fit_says_what_to_do_and_changes_nothing(auto, serv
     assert re.search(r'seal "transit" \(key one of transit/ at .*disabled = "true"', refusal(auto))
     assert "expected one seal block" in refusal(auto, one, seal_block(service, "two"))
     assert "both seal blocks name the key one" in refusal(auto, one, old)
-    assert 'seal "awskms": this type of seal is not supported' in refusal(auto, old, 'seal "awskms" {}')
+    assert 'seal "gcpckms": this type of seal is not supported' in refusal(auto, old, 'seal "gcpckms" {}')
     auto.settings = seal_block(service, "two")
     auto.start()
     until(lambda: re.search("encrypted with the key one of transit/.*Correct the block.*unseal -migrate", auto.fresh_log()))

@@ -237,7 +237,7 @@ def test_load_balancers_say_for_whom_they_connect(new_vault, tls):
 
 
 @pytest.mark.parametrize("settings, listener, said", [
-    ('seal "awskms" { region = "x" }', "", 'seal "awskms": this type of seal is not supported'),
+    ('seal "gcpckms" { region = "x" }', "", 'seal "gcpckms": this type of seal is not supported'),
 ], ids=["seal"])
 def test_what_nothing_would_work_without_makes_no_new_store(new_vault, settings, listener, said):
     v = new_vault(settings=settings, listener=listener)
@@ -262,7 +262,7 @@ def test_variables_count_more_than_files_and_flags_more_than_both(new_vault):
 
 
 @pytest.mark.parametrize("env, args, said", [
-    ({"VAULT_SEAL_TYPE": "awskms"}, [], "VAULT_SEAL_TYPE=awskms: this type of seal is not supported"),
+    ({"VAULT_SEAL_TYPE": "gcpckms"}, [], "VAULT_SEAL_TYPE=gcpckms: this type of seal is not supported"),
     ({"VAULT_UI": "maybe"}, [], "VAULT_UI: expected"), ({}, ["-log-rotate-duration=soon"], "-log-rotate-duration: expected")])
 def test_variables_and_flags_that_cannot_be_followed_are_refused(new_vault, env, args, said):
     v = new_vault(env=env, args=args).spawn()

@@ -4,7 +4,8 @@
 #include "crypto/locked.h"
 #include "vault/store/metrics.h"
 
-static const struct seal_type *const types[] = {&transit_seal_type};
+static const struct seal_type *const types[] = {&awskms_seal_type, &pkcs11_seal_type,
+                                                &transit_seal_type};
 
 const struct seal_type *seal_type_find(struct slice name)
 {

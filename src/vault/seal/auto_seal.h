@@ -48,13 +48,13 @@ struct seal_type {
     /* Whether two keys were wrapped by the same version of the seal's key. */
     bool (*same_version)(const struct wrapped_key *a, const struct wrapped_key *b);
     /* Keeps the seal's credentials valid. *ret_next_ms says when to call it again; 0 means never.
-     */
+     * It may be NULL. */
     int (*renew)(void *self, uint64_t *ret_next_ms, struct err *e);
     /* Exchanges credentials with other, a seal for the same key that no other thread uses. */
     void (*swap_credentials)(void *self, void *other);
 };
 
-extern const struct seal_type transit_seal_type;
+extern const struct seal_type awskms_seal_type, pkcs11_seal_type, transit_seal_type;
 
 /* The row of that name, or NULL. */
 const struct seal_type *seal_type_find(struct slice name);

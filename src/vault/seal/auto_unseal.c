@@ -92,7 +92,7 @@ static void renew(struct seal *s, struct task *t, struct auto_seal *a)
     struct err e = {0};
     uint64_t next_ms = 0;
 
-    if (!a) {
+    if (!a || !a->type->renew) {
         t->due_ms = NEVER;
         return;
     }

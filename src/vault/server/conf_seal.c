@@ -3,7 +3,8 @@
 #include "vault/server/conf_internal.h"
 
 #define UNSUPPORTED                                                                                \
-    "this type of seal is not supported, only \"transit\", \"tpm\" and \"shamir\" are"
+    "this type of seal is not supported, only \"awskms\", \"pkcs11\", \"transit\", \"tpm\" and "   \
+    "\"shamir\" are"
 
 static const struct seal_setting *setting_named(const struct seal_type *type, struct slice name)
 {

@@ -194,9 +194,9 @@ static void what_no_new_store_is_made_with_is_told_apart(void **state)
     static const struct {
         const char *text, *said; /* NULL: no such thing */
     } cases[] = {
-        {"seal \"awskms\" {}",
-         "vault.hcl: line 1: seal \"awskms\": this type of seal is not supported"},
-        {"seal \"awskms\" { disabled = true }", NULL},
+        {"seal \"gcpckms\" {}",
+         "vault.hcl: line 1: seal \"gcpckms\": this type of seal is not supported"},
+        {"seal \"gcpckms\" { disabled = true }", NULL},
         {"seal \"shamir\" {}\nha_storage \"x\" {}", NULL},
     };
 
@@ -292,7 +292,7 @@ static void an_hsm_stops_only_new_storage(void **state)
         const char *text;
         bool stops;
     } cases[] = {
-        {"hsm \"pkcs11\" {}", true}, {"kms \"awskms\" {}", true}, {"entropy \"seal\" {}", false}};
+        {"hsm \"pkcs11\" {}", true}, {"kms \"gcpckms\" {}", true}, {"entropy \"seal\" {}", false}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         assert_int_equal(parse("storage \"inmem\" {}\nlistener \"tcp\" { tls_disable = true }"), 0);
