@@ -97,6 +97,42 @@ def test_one_node_recovers_from_a_lost_quorum_and_refuses_the_others(raft):
     assert first.start().join(third).get("kv/b") == {"x": 2}
 
 
+@pytest.mark.slow
+def test_the_old_cluster_gives_way_to_a_recovered_one_until_told_otherwise(raft):
+    *old, survivor = raft.voters()
+    survivor.stop()
+    old[0].put("kv/late", x=1)
+    write_peers(survivor, survivor)
+    active(survivor.start().unseal())
+    until(lambda: all(node.health() == 530 and node.client.read("sys/seal-status").json["sealed"] for node in old))
+    survivor.put("kv/a", x=1)
+    survivor.kill()
+    for node in old:
+        assert node.client.write("kv/a", x=2).status == 503
+        node.kill()
+        assert "delete raft/superseded" in refused_start(node)
+        (node.storage / "raft/superseded").unlink()
+        node.start().unseal()
+    assert active(*old).get("kv/late") == {"x": 1}
+
+
+@pytest.mark.slow
+def test_a_recovery_supersedes_the_others_only_once_it_has_a_leader(raft):
+    nodes = first, second, third = raft.voters()
+
+    def recover(node):
+        node.kill()
+        write_peers(node, *nodes)
+        node.start().unseal()
+    recover(third)
+    until(lambda: "only one of the two" in third.log)
+    first.put("kv/a", x=1)
+    recover(second)
+    until(lambda: (first.storage / "raft/superseded").exists())
+    recover(first)
+    assert first.restart().get("kv/a") == {"x": 1}
+
+
 def test_all_nodes_get_new_addresses(raft):
     nodes = raft.voters()
     nodes[0].put("kv/a", x=1)

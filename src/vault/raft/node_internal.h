@@ -14,14 +14,19 @@
 #include "vault/raft/replica.h"
 #include "wal/wal.h"
 
-#define RAFT_DIR     "raft"
-#define RAFT_LOG_DIR RAFT_DIR "/wal"
-#define PEERS_FILE   RAFT_DIR "/peers.json"
+#define RAFT_DIR        "raft"
+#define RAFT_LOG_DIR    RAFT_DIR "/wal"
+#define SUPERSEDED_FILE RAFT_DIR "/superseded"
+#define PEERS_FILE      RAFT_DIR "/peers.json"
 
 #define REJOIN_ADVICE                                                                              \
     "if the other nodes still have a quorum, move the whole directory away and join this node "    \
     "again; otherwise recover a node that has its data with raft/peers.json, and only if there "   \
     "is none, move the directory away and restore a snapshot with vault server -restore"
+
+#define SUPERSEDED_ADVICE                                                                          \
+    "to join the recovered cluster, stop this node and move its directory away. If the recovery "  \
+    "was a mistake, stop the recovered nodes, delete " SUPERSEDED_FILE " here, and restart"
 
 enum replica_state {
     REPLICA_STOPPED,

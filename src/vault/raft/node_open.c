@@ -205,11 +205,16 @@ static int open_member(struct raft_node *n, struct checkpoint *c, const char *pe
                        const struct buf *peers, struct err *e)
 {
     cleanup_free struct loaded_log *log = xcalloc(1, sizeof *log);
+    cleanup_free char *superseded = xasprintf("%s/" SUPERSEDED_FILE, n->conf->dir);
     bool changed = peers;
     int r = peers ? recover_by(c, buf_slice(peers), e) : 0;
 
     if (r < 0)
         return err_wrap(e, r, "'%s'", peers_path);
+    if (!peers && access(superseded, F_OK) == 0)
+        return err_say(e, ERR_CONFIG,
+                       "the cluster was recovered without the data in '%s'; " SUPERSEDED_ADVICE,
+                       n->conf->dir);
     r = check_identity(n, c, &changed, e);
     /* The only member has promised nothing, and so may begin a new log. */
     if (r == 0 && !(changed && c->membership.n == 1 && !wal_exists(n->log_dir)))
@@ -221,6 +226,7 @@ static int open_member(struct raft_node *n, struct checkpoint *c, const char *pe
         r = checkpoint_store(n->cluster.store, c, e);
     if (r < 0 || !peers)
         return r;
+    (void)unlink(superseded); /* If it stays, the next start names it. */
     if (unlink(peers_path) < 0 || file_sync_parent(AT_FDCWD, peers_path) < 0)
         return err_set(e, -errno, "the members were replaced, but remove '%s' by hand", peers_path);
     log_warn("storage", "replaced the members by those of peers.json, and removed that file",

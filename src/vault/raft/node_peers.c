@@ -5,6 +5,7 @@
  * A follower probes a silent leader, because a refused connection starts an election sooner than a
  * timeout does.
  */
+#include "base/file.h"
 #include "base/log.h"
 #include "raft/message_wire.h"
 #include "vault/raft/node_internal.h"
@@ -16,7 +17,13 @@
 #define FORGET_NS   (60 * NS_PER_S) /* A node that is no member is forgotten after this silence. */
 #define PROBE_TICKS 2 /* A leader that is silent for so long is asked whether it still runs. */
 
-enum { STATUS_TAKEN = 204, STATUS_STRANGER = 409, STATUS_REMOVED = 410, STATUS_NOT_NOW = 503 };
+enum {
+    STATUS_TAKEN = 204,
+    STATUS_STRANGER = 409,
+    STATUS_REMOVED = 410,
+    STATUS_SUPERSEDED = 412,
+    STATUS_NOT_NOW = 503,
+};
 
 struct raft_peer *peers_find(struct raft_node *n, uint64_t id)
 {
@@ -105,8 +112,24 @@ void peers_greet(const struct raft_peer *p, struct pack *out)
     greeting_pack(out, &g);
 }
 
-static int seal(struct node_job *j)
+static int seal_removed(struct node_job *j)
 {
+    log_warn("storage", "this node was removed from the cluster and is sealed; to use it again, "
+                        "stop it, empty its directory, and join it again");
+    vault_seal(j->node->cluster.vault);
+    return 0;
+}
+
+/* Without the file, the old cluster could come back while the recovered one is unreachable. */
+static int seal_superseded(struct node_job *j)
+{
+    cleanup_free char *path = xasprintf("%s/" SUPERSEDED_FILE, j->node->conf->dir);
+    int r = file_write(AT_FDCWD, path, SLICE_EMPTY, 0600);
+
+    if (r < 0)
+        log_error("storage", "cannot write " SUPERSEDED_FILE, LOG_STR("error", err_text(r)));
+    log_error("storage", "the cluster was recovered by peers.json without this node, which is "
+                         "sealed now; " SUPERSEDED_ADVICE);
     vault_seal(j->node->cluster.vault);
     return 0;
 }
@@ -117,14 +140,12 @@ static void sealed(struct node_job *j)
 }
 
 /* The data stays, and only the keys are dropped. */
-static void leave(struct raft_node *n)
+static void leave(struct raft_node *n, int (*seal)(struct node_job *j))
 {
-    if (n->sealing)
+    if (n->sealing || (n->cluster.removed && vault_sealed(n->cluster.vault)))
         return;
-    log_warn("storage", "this node was removed from the cluster and is sealed; to use it again, "
-                        "stop it, empty its directory, and join it again");
     pthread_mutex_lock(&n->cluster.mutex);
-    n->cluster.removed = true;
+    n->cluster.removed = n->cluster.must_resign = true;
     pthread_mutex_unlock(&n->cluster.mutex);
     n->sealing = true;
     node_job_new(n, sizeof(struct node_job), seal, sealed);
@@ -156,7 +177,9 @@ static void on_response(void *peer, const struct link_response *response)
 
     p->call = NULL;
     if (response->status == STATUS_REMOVED)
-        leave(n);
+        leave(n, seal_removed);
+    if (response->status == STATUS_SUPERSEDED)
+        leave(n, seal_superseded);
     if (response->status != STATUS_TAKEN)
         note_failure(p, response);
     else if (p->failing)
@@ -231,6 +254,18 @@ static int refuse(struct http_exchange *x, int status, const char *why)
     return status;
 }
 
+/* The older side gives way, but only to a recovery that has produced a leader. A peers.json that
+ * reached too few nodes therefore stops nobody else. */
+static int refuse_epoch(struct raft_node *n, struct http_exchange *x, const struct greeting *g)
+{
+    const bool is_newer = replica_membership(n->replica)->epoch > g->epoch;
+
+    if (!is_newer && g->node.leads)
+        leave(n, seal_superseded);
+    return refuse(x, is_newer && n->status.leader ? STATUS_SUPERSEDED : STATUS_STRANGER,
+                  "only one of the two nodes was recovered by peers.json");
+}
+
 /* Only a leader with a lease knows for certain that a node is no member. */
 int peers_admit(struct raft_node *n, struct http_exchange *x, struct unpack *u, uint64_t *ret_from)
 {
@@ -246,7 +281,7 @@ int peers_admit(struct raft_node *n, struct http_exchange *x, struct unpack *u, 
     if (g.cluster_id != m->cluster_id)
         return refuse(x, STATUS_STRANGER, "that node belongs to another cluster");
     if (g.epoch != m->epoch)
-        return refuse(x, STATUS_STRANGER, "only one of the two nodes was recovered by peers.json");
+        return refuse_epoch(n, x, &g);
     if (g.to != n->status.id || g.from == n->status.id)
         return refuse(x, STATUS_STRANGER, "another member has that address");
     if (now_ns < n->status.lease_until_ns && !membership_find(m, g.from))
