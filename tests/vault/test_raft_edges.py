@@ -54,6 +54,23 @@ def test_writes_go_on_once_deletes_have_made_room_in_the_store(raft, disk):
     until(lambda: first.client.write("kv/small", x=1).status == 204)
 
 
+@pytest.mark.slow
+def test_a_standby_that_cannot_write_is_unhealthy_until_it_can(raft, disk):
+    first = raft.first()
+    full = raft.new(storage=disk / "storage").start().join(first, non_voter=True)
+    for i in range(100):
+        leave_free(disk, 0)
+        first.put(f"kv/{i}", x=LARGE)
+        if "has left Raft" in full.log:
+            break
+    until(lambda: full.log.count("has left Raft") >= 2)
+    seen = set()
+    until(lambda: seen.add(full.health()) or full.log.count("has left Raft") >= 4)
+    assert seen == {474}
+    (disk / "ballast").unlink()
+    until(lambda: full.health() == 429)
+
+
 def test_a_mount_is_disabled_on_a_disk_that_is_nearly_full(raft, disk):
     first = raft.first(storage=disk / "storage")
     run_low(raft, first, disk)

@@ -76,6 +76,7 @@ void node_fail(struct raft_node *n, const char *why)
 {
     if (!node_runs(n))
         return;
+    n->failed_index = MAX(n->failed_index, n->status.applied + 1);
     retry_later(n, why);
     stop_replica(n);
 }

@@ -107,6 +107,15 @@ static void end_calls(struct raft_node *n)
         n->change.state = CALL_REPORTED;
 }
 
+/* With a full disk, each new attempt hears the leader for a moment before it fails again. */
+static bool has_passed_failure(struct raft_node *n)
+{
+    const struct raft_peer *leader = peers_find(n, n->status.leader);
+
+    return n->status.applied >= n->failed_index ||
+           (leader && leader->heard_ns && n->status.applied >= leader->greeting.applied);
+}
+
 void report_status(struct raft_node *n, uint64_t now_ns)
 {
     struct cluster *c = &n->cluster;
@@ -122,6 +131,8 @@ void report_status(struct raft_node *n, uint64_t now_ns)
     n->reported_leader = s->leader;
     /* A non-voter holds no election, so Raft goes on naming a leader that has become silent. */
     bool hears_leader = s->leader && now_ns < n->leader_heard_ns + node_election_ns(n);
+    if (n->failed_index && has_passed_failure(n))
+        n->failed_index = 0;
     if (hears_leader)
         n->leader_seen_ns = now_ns;
     pthread_mutex_lock(&c->mutex);
@@ -137,7 +148,9 @@ void report_status(struct raft_node *n, uint64_t now_ns)
                  "they cannot reach its cluster_addr",
                  LOG_STR("cluster_addr", n->self.address));
     c->hopeless = c->removed || leaderless;
-    if (hears_leader && s->applied)
+    if (n->failed_index)
+        c->connected_until_ns = 0;
+    else if (hears_leader && s->applied)
         c->connected_until_ns = now_ns + leaderless_ns;
     if (changed && node_runs(n))
         report_members(n, now_ns);
