@@ -213,6 +213,23 @@ def test_the_seal_is_migrated_one_node_at_a_time(raft, transit):
 
 
 @pytest.mark.slow
+def test_vaults_runbook_gives_migrate_to_each_standby(raft, transit):
+    nodes = raft.voters()
+    nodes[0].put("kv/a", x=1)
+    for settings, kind in (transit, "transit"), (transit.replace("{", '{\ndisabled = "true"', 1), "shamir"):
+        leader, *standbys = by_role(*nodes)
+        for node in *standbys, leader:
+            if node is leader:
+                node.put("sys/step-down")
+            until(lambda: node.client.read("kv/a", headers={"X-Vault-No-Request-Forwarding": "1"}).status == 200)
+            node.stop()
+            node.settings = settings
+            node.start().client.must(node.client.write("sys/unseal", key=node.keys[0], migrate=node is not leader))
+            active(*nodes)
+        assert {(s["type"], s["migration"]) for s in (node.client.read("sys/seal-status").json for node in nodes)} == {(kind, False)}
+
+
+@pytest.mark.slow
 def test_the_node_that_completes_the_quorum_migrates_the_seal(raft, transit):
     nodes = raft.voters(2, multiplier=1)
     for node in nodes:

@@ -121,6 +121,12 @@ struct unsealing {
     uint8_t *key, *root; /* locked memory */
 };
 
+/* Vault's runbook gives -migrate to each standby, and here the first of them has migrated all. */
+static bool may_be_migrated(const struct vault *v)
+{
+    return !cluster_is_alone(v->cluster) && (v->seal->enabled || v->seal->disabled);
+}
+
 static int check_plan(struct request *rq, struct unsealing *u)
 {
     struct err e = {0};
@@ -133,6 +139,8 @@ static int check_plan(struct request *rq, struct unsealing *u)
     if (r < 0)
         return r == ERR_CONFIG ? req_fail(rq, 500, "%s", e.msg) : r;
     if (!seal_sealed(rq->vault->seal) || req_bool(rq, "migrate") == seal_plan_migrates(&u->plan))
+        return 0;
+    if (req_bool(rq, "migrate") && may_be_migrated(rq->vault))
         return 0;
     return req_fail(rq, 500, "%s",
                     seal_plan_migrates(&u->plan)
