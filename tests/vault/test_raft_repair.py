@@ -77,6 +77,18 @@ def test_migrate_makes_a_copy_of_a_member_that_runs_alone(raft, new_vault, tmp_p
     assert copy.start().unseal().client.read("kv/a").data == {"x": 1}
 
 
+@pytest.mark.slow
+def test_migrate_refuses_a_member_that_never_got_its_data(raft, tmp_path):
+    first, unreachable = raft.first(), raft.new(multiplier=1)
+    unreachable.env = {"VAULT_CLUSTER_ADDR": f"https://127.0.0.1:{free_port()}"}
+    unreachable.start().ask_to_join(first)
+    unreachable.client.write("sys/unseal", key=first.keys[0])
+    unreachable.kill()
+    (tmp_path / "m.hcl").write_text(f'storage_source "raft" {{ path = "{unreachable.storage}" }}\nstorage_destination "file" {{ path = "{tmp_path}/copy" }}')
+    done = subprocess.run([vault_binary(), "operator", "migrate", f"-config={tmp_path}/m.hcl"], capture_output=True, text=True)
+    assert done.returncode == 2 and "has not received any data" in done.stderr and not (tmp_path / "copy").exists()
+
+
 # ---- peers.json ---------------------------------------------------------------------------------
 
 def test_one_node_recovers_from_a_lost_quorum_and_refuses_the_others(raft):

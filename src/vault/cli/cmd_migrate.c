@@ -29,7 +29,8 @@ static int open_source(const struct server_conf *c, struct storage *ret, struct 
         return r;
     if (ret->cluster && cluster_was_locked(ret->cluster))
         return err_say(e, ERR_IN_USE, "a node is using the source in etcd; stop all nodes");
-    return count_records(ret) ? 0 : err_say(e, ERR_FORMAT, "the source is empty");
+    return count_records(ret) ? raft_refuse_incomplete(ret->store, e)
+                              : err_say(e, ERR_FORMAT, "the source is empty");
 }
 
 static int add_record(void *records, struct slice key, struct slice value)

@@ -35,6 +35,8 @@ int raft_node_open(const struct raft_node_conf *conf, struct store *s, uv_loop_t
                    struct cluster **ret, struct err *e);
 /* Returns 0, or ERR_CONFIG if the store belongs to a cluster and so must not be served alone. */
 int raft_refuse_member(struct store *s, const char *dir, struct err *e);
+/* Returns 0, or ERR_CONFIG if the store is that of a member that holds only its keys so far. */
+int raft_refuse_incomplete(struct store *s, struct err *e);
 /* Returns 0, or ERR_IN_USE if dir has a member's log, so that its store must not be replaced. */
 int raft_refuse_restore(const char *dir, struct err *e);
 

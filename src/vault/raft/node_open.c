@@ -315,3 +315,15 @@ int raft_refuse_member(struct store *s, const char *dir, struct err *e)
         "\"raft\" with a cluster_addr; vault operator migrate makes a copy that runs alone",
         dir);
 }
+
+int raft_refuse_incomplete(struct store *s, struct err *e)
+{
+    cleanup_free struct checkpoint *c = xmalloc(sizeof *c);
+
+    /* Copying the records is a way out of a Raft state that cannot be read. */
+    if (checkpoint_load(s, c, NULL) <= 0 || c->index)
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "this node has not received any data since it joined; use the "
+                   "directory of the last active node");
+}
