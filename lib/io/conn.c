@@ -493,10 +493,12 @@ static void got_proxied(struct conn *c, struct slice in)
         return;
     }
     int r = proxy_header_read(buf_slice(c->proxied), &h);
+    if (r == 0 && !h.n)
+        r = proxy_header_read_v2(buf_slice(c->proxied), &h);
     if (r > 0)
         return;
     if (r < 0) {
-        err_say(&e, r, "expected a line of the PROXY protocol, version 1");
+        err_say(&e, r, "expected a header of the PROXY protocol");
         log_tls_failure(c, &e);
         c->over = true;
         return;
@@ -522,7 +524,7 @@ static bool expect_proxied(struct conn *c)
     enum io_proxied how = conf->proxied(conf->http_ctx, &c->peer);
     if (how == IO_PROXIED) {
         c->proxied = xcalloc(1, sizeof *c->proxied);
-        buf_init(c->proxied, PROXY_HEADER_MAX + READ_BYTES);
+        buf_init(c->proxied, PROXY_HEADER_V2_MAX + READ_BYTES);
     }
     return how != IO_REFUSED;
 }

@@ -197,6 +197,7 @@ def test_the_log_is_in_a_file_too(new_vault):
 
 
 LINE = b"PROXY TCP4 192.0.2.7 192.0.2.1 51234 8200\r\n"
+BINARY = b"\r\n\r\n\0\r\nQUIT\n"
 
 
 @pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
@@ -229,6 +230,8 @@ def test_load_balancers_say_for_whom_they_connect(new_vault, tls):
             return status and (int(status), json.loads(log.read_text().splitlines()[-1])["request"]["remote_address"])
     for port in ports[:len(believed)]:
         assert ask(port, LINE) == (404, "192.0.2.7")
+        assert ask(port, BINARY + bytes.fromhex("2111 0010 c0000208 c0000201 c822 2008 04000100")) == (404, "192.0.2.8")
+        assert ask(port, BINARY + bytes.fromhex("2000 0000")) == (404, "127.0.0.1")  # The balancer's own health check.
         assert ask(port, b"") == (404, "127.0.0.1")
         assert not ask(port, b"PROXY TCP4 nobody\r\n")
     allowed, denied = ports[len(believed):]
