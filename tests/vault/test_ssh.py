@@ -58,7 +58,7 @@ def test_a_certificate_says_what_was_decided(ssh, tmp_path):
     ssh("config/ca", key_bits=2048)
     ssh("roles/users", **USERS, key_id_format="{{role_name}} {{token_display_name}}", algorithm_signer="rsa-sha2-512", allowed_extensions="*",
         default_critical_options=[{"source-address": "10.0.0.0/8"}, {"force-command": "ls -l"}])
-    data = ssh("sign/users", public_key=keygen(tmp_path / "id"), valid_principals="bo, ann", extensions={"permit-pty": ""})
+    data = ssh("sign/users", public_key=keygen(tmp_path / "id"), valid_principals="bo, ann", extensions=[{"permit-pty": ""}])
     fields = certificate_fields(data["signed_key"])
     assert fields["Signing CA"].endswith("(using rsa-sha2-512)") and fields["Type"].endswith("user certificate")
     assert (fields["Key ID"], int(fields["Serial"])) == ('"users root"', int(data["serial_number"], 16))

@@ -254,10 +254,30 @@ static int kv_pair(struct arena *a, struct slice text, struct json *obj)
 
 #define KV_MAX 10000 /* members: each name is looked for among those before it */
 
+#define MERGED_MAX 1000 /* Merging costs the square of the members, even without a token. */
+
+/* HCL and older guides write an object as a list of objects, which Vault merges. Anything else is
+ * returned as it is. */
+static struct json *merge_objects(struct arena *a, struct json *v)
+{
+    struct json *merged = v->kind == JSON_ARR ? json_obj(a) : NULL;
+    size_t n = 0;
+
+    json_each (part, merged ? v : NULL) {
+        n += part->n;
+        if (part->kind != JSON_OBJ || n > MERGED_MAX)
+            return v;
+        json_each (member, part)
+            json_set(merged, member->key, json_clone(a, member));
+    }
+    return merged ?: v;
+}
+
 static int to_kv(struct arena *a, struct json *v, struct field_value *ret)
 {
     struct slice text;
 
+    v = merge_objects(a, v);
     if (v->kind != JSON_OBJ && v->kind != JSON_ARR && v->kind != JSON_STR && v->kind != JSON_NULL)
         return -EINVAL;
     if (v->n > KV_MAX)
@@ -278,6 +298,7 @@ static int to_kv(struct arena *a, struct json *v, struct field_value *ret)
 
 static int to_map(struct arena *a, struct json *v, struct field_value *ret)
 {
+    v = merge_objects(a, v);
     ret->json = v->kind == JSON_NULL ? json_obj(a) : v;
     return v->kind == JSON_OBJ || v->kind == JSON_NULL ? 0 : -EINVAL;
 }

@@ -88,6 +88,7 @@ static int take_custom(struct request *rq, struct kv_meta *m, bool patch)
         m->custom = NULL;
         return 0;
     }
+    sent = req_json(rq, "custom_metadata");
     m->custom = patch ? kv_merge_patch(rq->arena, m->custom, sent) : json_clone(rq->arena, sent);
     if (!m->custom)
         return -ENOMEM;

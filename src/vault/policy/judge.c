@@ -55,6 +55,8 @@ static struct json *as_json(struct arena *a, enum field_type type, const struct 
         return json_strs(a, v->list, v->n);
     case F_KV:
         return pairs(a, v->json);
+    case F_MAP:
+        return as_it_is(a, v->null ? sent : v->json);
     default:
         return as_it_is(a, sent);
     }

@@ -152,25 +152,18 @@ static int check_otp_role(struct request *rq, struct json *role)
     return 0;
 }
 
-/* Older guides and HCL write an object as a list of objects, which Vault merges. */
+/* These fields are not F_MAP, because a role for one-time passwords ignores them. */
 static int merge_objects(struct request *rq, struct json *role, const char *name)
 {
-    const struct json *sent = json_get(role, name);
-    struct json *merged = json_obj(rq->arena);
-    bool good = !sent || sent->kind == JSON_NULL || sent->kind == JSON_ARR;
+    struct json *sent = json_get(role, name);
+    struct field_value v = {.json = json_obj(rq->arena)};
+    const char *why = NULL;
 
-    if (!merged || (sent && sent->kind == JSON_OBJ))
-        return merged ? 0 : -ENOMEM;
-    json_each (part, sent) {
-        good = good && part->kind == JSON_OBJ && merged->n + part->n <= SSH_OPTIONS_MAX;
-        json_each (member, good ? part : NULL)
-            json_set(merged, member->key, json_clone(rq->arena, member));
-    }
-    json_set_cstr(role, name, merged);
-    return good ? 0
-                : req_fail(rq, 400,
-                           "%s: expected an object of up to %d members, in a request that is JSON",
-                           name, SSH_OPTIONS_MAX);
+    if (sent && field_convert(rq->arena, F_MAP, sent, &v, &why) < 0)
+        return req_fail(rq, 400, "%s: %s, in a request that is JSON", name, why);
+    if (v.json != sent)
+        json_set_cstr(role, name, v.json);
+    return 0;
 }
 
 /* A size may come as a number, as a list, or as a text with commas. */
