@@ -3,6 +3,7 @@ import concurrent.futures
 import contextlib
 import os
 import re
+import select
 import socket
 import subprocess
 import threading
@@ -16,6 +17,7 @@ from harness.ports import free_port
 from harness.slapd import BASE, GROUPS, MANY, PEOPLE, Slapd, password_of, person
 
 DIRECT = dict(binddn="", bindpass="")
+DOMAIN = ".example.com".rjust(len(f"uid={PEOPLE}"), "x")  # A principal name is then as long as its DN.
 
 
 @pytest.fixture(scope="module")
@@ -96,6 +98,36 @@ def test_names_beyond_ascii_are_in_lower_case_too(root, ldap):
     assert ldap.policies("jürgen") == ldap.login("JÜRGEN", password=password_of("jürgen")).auth["policies"] == ["default", "doctors"]
 
 
+@pytest.fixture
+def principals():
+    """A directory with Active Directory's userPrincipalName."""
+    with Slapd("attributetype ( 1.2.840.113556.1.4.656 NAME 'userPrincipalName' EQUALITY caseIgnoreMatch SYNTAX 1.3.6.1.4.1.1466.115.121.1.15 )") as own:
+        for uid, principal in ("u1", "jörg"), ("di", "di"):
+            own.tool("add", person(uid, objectClass="extensibleObject", userPrincipalName=f"{principal}@{DOMAIN}"))
+        yield own.start()
+
+
+def test_a_principal_name_beyond_ascii_has_one_spelling(ldap, principals):
+    ldap.configure(url=principals.url, upndomain=DOMAIN)
+    for typed, status in ("jörg", 200), ("JÖRG", 200), ("ｊörg", 400):
+        ldap.login(typed, status, password_of("u1"))
+
+
+@pytest.mark.parametrize("userfilter, status", [("(uid={{.Username}})", 200), ("(userPrincipalName={{.Username}})", 200),
+                                                ("(&(uid={{.Username}})(employeeType=staff))", 400)])
+def test_after_a_bind_by_principal_the_filter_may_leave_out_the_domain(ldap, principals, userfilter, status):
+    def relay():
+        """OpenLDAP binds only by DN, so that replaces the name in the first request."""
+        with listener.accept()[0] as client, socket.create_connection(("127.0.0.1", principals.port)) as server:
+            server.sendall(client.recv(4096).replace(f"di@{DOMAIN}".encode(), f"uid=di,{PEOPLE}".encode()))
+            while data := (source := select.select([client, server], [], [])[0][0]).recv(4096):
+                (client if source is server else server).sendall(data)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=relay, daemon=True).start()
+        ldap.configure(**DIRECT, url=f"ldap://127.0.0.1:{listener.getsockname()[1]}", upndomain=DOMAIN, userfilter=userfilter)
+        ldap.login("di", status)
+
+
 def test_a_user_without_groups_is_not_a_group(root, ldap):
     root.must(root.write(f"{ldap.path}/groups/lee, di (ops)", policies="wrong"))
     ldap.configure(groupdn=PEOPLE, groupfilter="(uid={{.Username}})", groupattr="seeAlso")
@@ -122,6 +154,8 @@ def test_a_search_that_fails_gives_no_token_and_pages_are_read_to_their_end(vaul
     assert ldap.policies("lee") == ["default", "dev"]
     ldap.login("many", 502)
     assert "Size limit exceeded" in vault.log
+    ldap.configure(max_page_size=-1)
+    assert vault.client.read(f"{ldap.path}/config").data["max_page_size"] == -1 and ldap.policies("lee") == ["default", "dev"]
     ldap.configure(max_page_size=MANY // 4)
     assert ldap.policies("many") == ["default", "last"]
     for wrong in dict(bindpass="old-secret"), dict(bindpass="service-secret", userdn="dc=other"):

@@ -119,7 +119,7 @@ DIFFERENCES = {
         null_is_default(*(f"config {name}" for name in ("url", "*attr", "*filter", "deny_null_bind", "dereference_aliases", "tls_*", "*_timeout"))),
         strict("config url: *"),
         D("A value is shown in the form in which it is used, or as it was sent where that makes no difference.",
-          ["config max_page_size: negative", "config rotation_url: upper case", "config schema: *", "config dereference_aliases: upper case"],
+          ["config rotation_url: upper case", "config schema: *", "config dereference_aliases: upper case"],
           ["read.data.*"]),
     ],
     "vault fields of kubernetes": [

@@ -130,6 +130,8 @@ static int check_config(struct request *rq, const struct json *config)
                             ARRAY_LEN(ldap_deref_names));
     r = r ?: check_number(rq, config, "connection_timeout", INT32_MAX);
     r = r ?: check_number(rq, config, "request_timeout", INT32_MAX);
+    if (json_get_i64(config, "max_page_size", 0) == -1) /* Terraform sends it for no pages. */
+        return r;
     return r ?: check_number(rq, config, "max_page_size", INT32_MAX);
 }
 
@@ -145,9 +147,6 @@ static int write_config(struct request *rq)
     if (req_given(rq, "binddn") && !slice_eq(req_str(rq, "binddn"), json_get_str(config, "binddn")))
         json_remove(config, SLICE_LIT(LDAP_NEXT_PASSWORD));
     fields_store(rq, fields, OWN_FIELDS, config);
-    /* Earlier releases of Vault stored -1 for no pages. */
-    if (json_get_i64(config, "max_page_size", 0) == -1)
-        json_set_cstr(config, "max_page_size", json_i64(rq->arena, 0));
     if (strchr(req_cstr(rq, "bindpass"), '\n'))
         req_warn(
             rq,

@@ -136,6 +136,11 @@ static int read_entry(const struct inquiry *q, struct ldap_user *user,
                 : 0;
 
     r = r ?: ldap_link_search(q->link, &search, &entries);
+    /* Such a filter often compares the name with sAMAccountName, which has no domain. */
+    if (r == 0 && !entries->n && !slice_eq(search.filter, ANY_ENTRY) && setting(q, "upndomain").n)
+        r = ldap_filter_render(q->arena, filter, q->name, "UserAttr", slice_str(search.attribute),
+                               &search.filter, &q->link->dial.error)
+                ?: ldap_link_search(q->link, &search, &entries);
     if (r == -ENOENT || (r == 0 && entries->n != 1))
         return refuse(q, "the user's entry cannot be read, or does not match userfilter");
     if (r != 0)
@@ -144,8 +149,7 @@ static int read_entry(const struct inquiry *q, struct ldap_user *user,
     user->dn = json_get_str(entries->first, "dn");
     user->name = values->n ? values->first->text : SLICE_EMPTY;
     *ret_values = values;
-    return is_spelled_as_stored(q, values) ? 0
-                                           : refuse(q, "the directory spells the name otherwise");
+    return 0;
 }
 
 /*
@@ -281,6 +285,8 @@ static int find_names(const struct inquiry *q, struct ldap_user *user, const str
     json_each (name, user->names)
         if (is_typed(q, name->text))
             return r;
+    if (r == 0 && !is_spelled_as_stored(q, values))
+        return refuse(q, "the directory spells the name otherwise");
     /* A directory may let an attribute be searched but not read. */
     if (is_hidden || !is_compared || !user->names->n)
         add_name(q, user, q->name);
@@ -344,7 +350,7 @@ static int find_groups_by_filter(const struct inquiry *q, struct ldap_user *user
 {
     struct ldap_search search = {setting(q, "groupdn"), SLICE_EMPTY, LDAP_SCOPE_SUBTREE,
                                  attribute(q, "groupattr"),
-                                 (int)json_get_i64(q->link->config, "max_page_size", 0)};
+                                 MAX((int)json_get_i64(q->link->config, "max_page_size", 0), 0)};
     struct json *entries = NULL;
 
     if (!search.base.n)
