@@ -219,7 +219,7 @@ def test_jwt_with_configured_keys(vault, root, mount, keys):
     assert root.list(f"{path}/role").data == {"keys": ["r"]}
     good = claims(iss="me", team="acme", mail="a@x", groups=["g1", "g2"])
     with anonymous(vault) as c:
-        auth = c.must(c.write(f"{path}/login", jwt=keys[0].token(good)), 200).auth
+        auth = c.must(c.write(f"{path}/login", jwt=keys[0].token(good) + "\r\n"), 200).auth
         assert auth["token_policies"] == ["default", "dev"]
         assert auth["metadata"] == {"role": "r", "email": "a@x"}
         assert root.read(f"identity/entity/id/{auth['entity_id']}").data["aliases"][0]["metadata"] == auth["metadata"]

@@ -132,6 +132,26 @@ def test_an_id_token_has_to_be_for_this_login(mount, keys):
         mount.login(status, auth_time=auth_time)
 
 
+def test_case_matters_in_a_redirect_except_in_its_host(mount):
+    mount.role(allowed_redirect_uris=["https://VAULT01.example.com/Back", "http://LocalHost:1/a", "https://Ann@example.com/"])
+    assert mount.begin("https://vault01.example.com/Back") and mount.begin("http://localhost:2/a")
+    assert mount.begin("https://vault01.example.com/back") == mount.begin("https://ann@example.com/") == {}
+
+
+def test_the_access_token_has_to_match_at_hash(mount):
+    for token, status in (b"access", 200), (b"other", 400):
+        mount.login(status, at_hash=b64url(hashlib.sha256(token).digest()[:16]))
+
+
+def test_entra_id_works_while_the_token_lists_the_groups(mount):
+    mount.configure(400, provider_config={"provider": "azure", "fetch_groups": True})
+    mount.configure(provider_config={"provider": "azure", "fetch_groups": False})
+    mount.configure(provider_config={"provider": "azure"})
+    mount.role(groups_claim="groups")
+    mount.login(groups=["g"])
+    mount.login(400, _claim_names={"groups": "src1"})
+
+
 def test_the_user_info_counts_only_for_its_own_subject(mount):
     mount.role(bound_claims={"team": "ops"})
     for mount.provider.user_info, status in ({}, 400), (dict(sub="bo", team="ops"), 400), (dict(sub="ann", team="ops"), 200):

@@ -17,7 +17,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(r == 0 && again.ends_s == 7 && slice_eq(again.redirect_uri, text));
     }
     if (oidc_redirect_matches(SLICE_LIT("http://localhost:8250/a"), text))
-        assert(slice_starts(text, SLICE_LIT("http://localhost")) && !memchr(data, '@', size));
+        assert(slice_starts(arena_lower(&a, text), SLICE_LIT("http://localhost")) &&
+               !memchr(data, '@', size));
     arena_deinit(&a);
     return 0;
 }

@@ -105,7 +105,7 @@ static int login(struct request *rq)
         return req_fail(rq, 400, "missing token");
     r = auth_check_peer(rq, role);
     if (r == 0)
-        r = jwt_check_token(rq, config, role, req_str(rq, "jwt"), &t);
+        r = jwt_check_token(rq, config, role, slice_trim(req_str(rq, "jwt"), " \t\r\n"), &t);
     if (r == 0)
         r = check_issuer(rq, config, t.claims);
     return r == 0 ? jwt_grant(rq, name, role, t.claims, false) : r;

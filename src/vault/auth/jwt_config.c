@@ -98,6 +98,16 @@ bool jwt_is_form_post(const struct json *config)
     return slice_eq_str(json_get_str(config, "oidc_response_mode"), "form_post");
 }
 
+/* Vault asks Microsoft Graph only with fetch_groups, or if the token has too many groups to list
+ * them. Such a token lacks the role's groups_claim, so its login fails here. */
+static bool is_plain_azure(const struct json *special)
+{
+    const bool fetches_none = !json_get_bool(special, "fetch_groups", true);
+
+    return slice_eq_str(json_get_str(special, "provider"), "azure") &&
+           special->n == 1U + fetches_none;
+}
+
 /* Without a secret there is no login in a browser, and earlier releases accepted anything here. */
 static int check_browser(struct request *rq, const struct json *config)
 {
@@ -115,9 +125,9 @@ static int check_browser(struct request *rq, const struct json *config)
             return req_fail(rq, 400, "invalid response_type: expected code or id_token");
     if (jwt_is_implicit(config) && !jwt_is_form_post(config))
         return req_fail(rq, 400, "'id_token' response type requires 'form_post' response mode");
-    if (special && special->n)
+    if (special && special->n && !is_plain_azure(special))
         return req_fail(rq, 400,
-                        "provider_config is not supported by this server: groups come from the ID "
+                        "provider_config supports only provider=azure: groups come from the ID "
                         "token and the UserInfo alone");
     return 0;
 }

@@ -7,6 +7,7 @@
 #include "vault/auth/jwt.h"
 #include "vault/core/fetch.h"
 #include "vault/core/go_text.h"
+#include "vault/identity/oidc/oauth.h"
 
 #define FORM_MAX        ((size_t)64 * 1024) /* Providers refuse a tenth of this. */
 #define DESCRIPTION_MAX 300                 /* Bytes of the provider's words that are repeated. */
@@ -268,6 +269,26 @@ static int add_user_info(const struct oidc_login *l, struct slice access_token, 
     return 0;
 }
 
+/* Section 3.1.3.8. As in Vault, EdDSA is left out, because no hash is specified for it. */
+static int check_access_token(struct request *rq, const struct json *tokens)
+{
+    static const struct {
+        const char *bits;
+        enum digest digest;
+    } hashes[] = {{"256", DIGEST_SHA2_256}, {"384", DIGEST_SHA2_384}, {"512", DIGEST_SHA2_512}};
+    const struct slice access = json_get_str(tokens, "access_token");
+    struct jwt id;
+    const int r = jwt_parse(rq->arena, json_get_str(tokens, "id_token"), &id, NULL);
+    const struct slice hash = r == 0 ? json_get_str(id.claims, "at_hash") : SLICE_EMPTY;
+
+    for (size_t i = 0; hash.n && access.n && i < ARRAY_LEN(hashes); i++)
+        if (slice_eq_str(slice_skip(id.alg, 2), hashes[i].bits) &&
+            !slice_eq(slice_trim(hash, "="), oauth_half_hash(rq->arena, hashes[i].digest, access)))
+            return req_fail(rq, 400,
+                            "Token verification failed. The access token does not match at_hash.");
+    return r;
+}
+
 int oidc_provider_exchange(const struct oidc_login *l, struct slice code, struct json **ret_claims)
 {
     struct slice url = SLICE_EMPTY;
@@ -277,5 +298,6 @@ int oidc_provider_exchange(const struct oidc_login *l, struct slice code, struct
     if (r == 0 && !json_get_str(tokens, "id_token").n)
         return fail_upstream(l, "its token_endpoint has given no id_token");
     r = r ?: oidc_provider_verify(l, json_get_str(tokens, "id_token"), ret_claims);
+    r = r ?: check_access_token(l->rq, tokens);
     return r ?: add_user_info(l, json_get_str(tokens, "access_token"), *ret_claims);
 }

@@ -71,10 +71,31 @@ int oidc_state_decode(struct arena *a, struct slice key, struct slice text, stru
     return lines.n ? -EBADMSG : 0;
 }
 
+static bool starts_in_any_case(struct slice text, struct slice start)
+{
+    return text.n >= start.n &&
+           (!start.n || strncasecmp((const char *)text.p, (const char *)start.p, start.n) == 0);
+}
+
+/* The bytes of the scheme, host and port, in which case does not matter (RFC 3986 section 6.2.2.1).
+ * It is 0 for a URI without a host or with a user's name. */
+static size_t origin_bytes(struct slice uri)
+{
+    const uint8_t *colon = uri.n ? memchr(uri.p, ':', uri.n) : NULL;
+    size_t n = colon ? (size_t)(colon - uri.p) : 0;
+
+    if (!slice_starts(slice_skip(uri, n), SLICE_LIT("://")))
+        return 0;
+    for (n += strlen("://"); n < uri.n && !strchr("/?#", uri.p[n]); n++)
+        if (uri.p[n] == '@')
+            return 0;
+    return n;
+}
+
 /* Gives what follows that origin and a port, if it is a path or a query or nothing. */
 static bool split_after(struct slice uri, const char *origin, struct slice *ret)
 {
-    if (!slice_starts(uri, slice_str(origin)))
+    if (!starts_in_any_case(uri, slice_str(origin)))
         return false;
     *ret = slice_skip(uri, strlen(origin));
     if (slice_starts(*ret, SLICE_LIT(":")))
@@ -93,5 +114,7 @@ bool oidc_redirect_matches(struct slice allowed, struct slice uri)
     for (size_t i = 0; i < ARRAY_LEN(origins); i++)
         if (split_after(allowed, origins[i], &wanted) && split_after(uri, origins[i], &given))
             return slice_eq(wanted, given);
-    return slice_eq(allowed, uri);
+    const size_t n = origin_bytes(allowed);
+    return starts_in_any_case(uri, slice_of(allowed.p, n)) &&
+           slice_eq(slice_skip(allowed, n), slice_skip(uri, n));
 }

@@ -33,7 +33,8 @@ struct slice oidc_state_encode(struct arena *a, struct slice key, const struct o
 /* Returns 0, or -EBADMSG if it was not made with this key. The caller checks its end. */
 int oidc_state_decode(struct arena *a, struct slice key, struct slice text, struct oidc_state *ret);
 
-/* Whether the two are equal, but for the port of a loopback address (RFC 8252 section 7.3). */
+/* Whether the two are equal, but for the case of the host and the port of a loopback address (RFC
+ * 8252 section 7.3). */
 bool oidc_redirect_matches(struct slice allowed, struct slice uri);
 
 #endif
