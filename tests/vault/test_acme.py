@@ -307,7 +307,7 @@ def test_a_certificate_is_revoked_by_its_account_or_its_key(vault, root, shared,
         assert problem(stranger.revoke(first)) == (401, "unauthorized")
     lookalike = x509.CertificateBuilder(first.issuer, first.subject, key.public_key(), first.serial_number, first.not_valid_before, first.not_valid_after)
     assert problem(holder.revoke(lookalike.sign(key, first.signature_hash_algorithm))) == (400, "malformed")
-    assert shared.revoke(first).status == holder.revoke(second, reason=0).status == 200
+    assert [(r.status, r.body) for r in (shared.revoke(first), holder.revoke(second, reason=0))] == [(200, b"")] * 2
     assert problem(shared.revoke(first)) == (400, "alreadyRevoked")
     listed = {entry.serial_number for entry in x509.load_der_x509_crl(root.read("shared/crl").body)}
     assert listed == {first.serial_number, second.serial_number}

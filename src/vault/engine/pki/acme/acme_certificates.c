@@ -229,5 +229,6 @@ int acme_revoke(struct acme_request *ar)
         r = acme_refuse_as(ar, ACME_MALFORMED, pki_revoke(rq, der));
     if (r == 0 && !rq->resp.data) /* The engine records no revocation of an expired one. */
         return acme_refuse(&ar->problem, ACME_MALFORMED, "the certificate has expired");
-    return r != 0 ? r : acme_respond(ar, 200, rq->resp.data);
+    /* acme.sh takes any body for an error. */
+    return r != 0 ? r : acme_respond(ar, 200, NULL);
 }
