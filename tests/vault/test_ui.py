@@ -93,7 +93,9 @@ def test_a_secret_is_created_edited_compared_and_restored(vault, root, ui):
     assert "first" not in ui.js("document.body.innerHTML") and ui.address == "/ui/vault/secrets/secret/kv/shop%2Fdatabase/details"
     assert ui.press("Show password").check("kv-secret").value("password") == "first"
 
-    ui.press("Edit").type("Value", "second").press("Save").press("Compare").shows("changed", "same")
+    mask = "getComputedStyle(document.querySelector('textarea')).webkitTextSecurity"
+    assert ui.press("Edit").shows("Show values").js(mask) == "disc" and ui.press("Show values").js(mask) == "none"
+    ui.type("Value", "second").press("Save").press("Compare").shows("changed", "same")
     ui.press("Show password of version 1").press("Show password of version 2").shows("first", "second").check("kv-compare")
     ui.press("Versions").shows("newest").check("kv-versions").confirm("Restore version 1").shows("Version 1 is restored", "Path in the API")
     stored = root.read("secret/data/shop/database").data

@@ -81,7 +81,11 @@ function secretForm(first, save, back, nameField) {
     toggle.textContent = kind === jsonEditor ? 'Edit as keys and values' : 'Edit as JSON';
   }
   use(kind, first);
-  return card('', guarded(form('Save', () => save(editor.data()), [nameField, place], [linkButton(back, 'Cancel'), toggle])));
+  const reveal = button('Show values', () => {
+    reveal.textContent = place.classList.toggle('masked') ? 'Show values' : 'Hide values';
+  });
+  const hasValues = place.classList.toggle('masked', Object.keys(first).length > 0);
+  return card('', guarded(form('Save', () => save(editor.data()), [nameField, place], [linkButton(back, 'Cancel'), toggle, hasValues && reveal])));
 }
 
 /** Writes a version of kv 2, if the newest is still `version`. @param {Secret} secret @param {Data} data @param {number} version 0 for a new secret. */
