@@ -300,3 +300,19 @@ def test_a_stalled_save_is_cut_off_before_it_fills_the_disk(new_vault):
         with pytest.raises(http.client.IncompleteRead):
             response.read()
         stalled.close()
+
+
+def test_inspect_counts_the_keys_and_refuses_a_damaged_file(fresh, tmp_path):
+    def inspect(content, *flags):
+        (tmp_path / "snap").write_bytes(content)
+        return subprocess.run([fresh.binary, "operator", "raft", "snapshot", "inspect", *flags, tmp_path / "snap"], capture_output=True, text=True)
+    fresh.mount("counted", "kv")
+    for key in "a", "b/1", "b/2":
+        fresh.client.must(fresh.client.write(f"counted/{key}", x=1))
+    whole, prefix = take(fresh.client), "logical/" + fresh.client.read("sys/mounts").data["counted/"]["uuid"] + "/data"
+    for depth, counts in (3, [("", 3)]), (4, [("/b", 2), ("/a", 1)]), (0, [("/a", 1), ("/b/1", 1), ("/b/2", 1)]):
+        report = json.loads(inspect(whole, "-format=json", f"-filter={prefix}", f"-depth={depth}").stdout)
+        assert [(row["Name"].removeprefix(prefix), row["Count"]) for row in report["StatsKV"]] == counts and report["TotalCountKV"] == 3
+    assert prefix in inspect(whole, "-depth=3").stdout and inspect(whole, "-details=false").stdout.split()[::2] == ["ID", "Size", "Version"]
+    changed = gzip.compress(gzip.decompress(whole).replace(b"/b/2", b"/b/3"))
+    assert [inspect(damaged).returncode for damaged in (whole[:-1], changed, b"")] == [1] * 3

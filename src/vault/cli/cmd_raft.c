@@ -9,6 +9,7 @@
 #include "vault/cli/api.h"
 #include "vault/cli/output.h"
 #include "vault/cli/prompt.h"
+#include "vault/cli/snapshot_inspect.h"
 #include "vault/cli/table.h"
 
 static int cmd_list_peers(struct cli *c, int argc, char **argv)
@@ -199,6 +200,14 @@ static int cmd_restore(struct cli *c, int argc, char **argv)
     return r < 0 ? api_fail(c, r, "Error installing the snapshot") : 0;
 }
 
+static const struct opt inspect_rows[] = {
+    CLI_HTTP_ROWS,
+    CLI_FORMAT_ROWS,
+    OPT_BOOL("details", F(details), .def = "true", .help = "Count the keys by prefix"),
+    OPT_I64("depth", F(depth), .def = "2", .max = INT32_MAX,
+            .help = "Segments of a prefix; 0 lists every key"),
+    OPT_STR("filter", F(filter), .arg = "PREFIX", .help = "Count only these keys"),
+    OPT_END};
 static const struct opt group_rows[] = {OPT_END};
 static const struct opt http_rows[] = {CLI_HTTP_ROWS, OPT_END};
 static const struct opt output_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, OPT_END};
@@ -241,6 +250,9 @@ const struct cli_command raft_commands[] = {
     {"operator raft snapshot save", "[options] FILE", "Saves a snapshot to a file",
      "  It is encrypted as the store is: it takes the unseal keys of this moment to read it.\n", 1,
      1, 0, http_rows, cmd_save},
+    {"operator raft snapshot inspect", "[options] FILE", "Checks a snapshot and counts its keys",
+     "  It needs no server and no keys, and unpacks the file in $TMPDIR or /var/tmp.\n", 1, 1, 0,
+     inspect_rows, cmd_snapshot_inspect},
     {"operator raft snapshot restore", "[options] FILE", "Puts a snapshot in the place of all",
      "  Everything the server keeps now is lost.\n", 1, 1, 0, restore_rows, cmd_restore},
     {0},

@@ -55,6 +55,9 @@ struct cli_flags {
     int64_t auto_join_port, min_quorum, max_trailing_logs;
     bool retry, non_voter, cleanup_dead_servers, disable_upgrade_migration;
     char *last_contact_threshold, *dead_server_last_contact_threshold, *server_stabilization_time;
+    int64_t depth;
+    char *filter;
+    bool details;
     /* ssh */
     char *mount_point, *strict_host_key_checking, *user_known_hosts_file, *ssh_executable;
     char *public_key_path, *private_key_path, *valid_principals;

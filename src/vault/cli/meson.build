@@ -8,7 +8,7 @@ lib_vault_cli = static_library('vault_cli',
   'gowrap.c', 'hcl_format.c', 'help.c', 'key_input.c', 'kv_path.c', 'kv_walk.c', 'kvargs.c',
   'cmd_pki.c', 'pki_checks.c', 'pki_checks_issuers.c', 'pki_health.c', 'pki_issue.c', 'pki_issuer.c',
   'login.c', 'login_mfa.c', 'login_oidc.c', 'mount_body.c', 'output.c', 'output_json.c', 'output_list.c', 'pgp_file.c',
-  'prompt.c', 'secret.c', 'shown.c', 'table.c', 'token_file.c', 'unseal_nodes.c', 'yaml.c',
+  'prompt.c', 'secret.c', 'snapshot_inspect.c', 'shown.c', 'table.c', 'token_file.c', 'unseal_nodes.c', 'yaml.c',
   include_directories: inc, dependencies: [dep_wire, dep_crypto, dep_http_client, dep_yaml])
 dep_vault_cli = declare_dependency(link_with: lib_vault_cli,
   dependencies: [dep_cli, dep_vault, dep_wire, dep_crypto, dep_http_client, dep_yaml])
