@@ -29,7 +29,8 @@ ANYONE = {
              "rekey/init", "rekey/update",
              "rekey/verify", "rekey-recovery-key/init", "rekey-recovery-key/update",
              "rekey-recovery-key/verify", "generate-root", "generate-root/attempt",
-             "generate-root/update", "decode-token", "wrapping/lookup", "wrapping/pubkey",
+             "generate-root/update",
+             "generate-recovery-token/attempt", "generate-recovery-token/update", "decode-token", "wrapping/lookup", "wrapping/pubkey",
              "replication/status", "replication/dr/status", "replication/performance/status",
              "internal/ui/mounts/?", "internal/ui/mounts/*path", "internal/specs/openapi",
              "mfa/validate", "storage/raft/join", "storage/raft/bootstrap/challenge",
@@ -56,7 +57,8 @@ ANYONE = {
     "auth/ldap/": {"login/*username"},
 }
 # What answers while sealed.
-SEALED = {"sys/init", "sys/seal-status", "sys/unseal", "sys/health", "sys/leader",
+SEALED = {"sys/generate-recovery-token/attempt", "sys/generate-recovery-token/update",
+          "sys/init", "sys/seal-status", "sys/unseal", "sys/health", "sys/leader",
           "sys/seal-backend-status", "sys/storage/raft/join"}
 # What needs sudo beside the capability; some of it only in some of its uses, which the handler sees.
 SUDO = {"sys/auth/*path", "sys/remount", "sys/audit/?", "sys/audit/*path", "sys/audit-chain/*path",
@@ -72,6 +74,7 @@ SUDO = {"sys/auth/*path", "sys/remount", "sys/audit/?", "sys/audit/*path", "sys/
         "pki/root/sign-self-issued"}
 # What only some setting makes (raw storage and introspection are on in these tests), or opens to anyone.
 CONDITIONAL = {"sys/metrics", "sys/raw/?", "sys/raw/*path", "sys/internal/inspect/router/:tag",
+               "sys/generate-recovery-token/attempt", "sys/generate-recovery-token/update",
                *(f"sys/storage/raft/{x}" for x in
                  ("configuration", "autopilot/state", "autopilot/configuration", "remove-peer",
                   "join", "bootstrap/challenge", "bootstrap/answer"))}

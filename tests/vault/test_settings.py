@@ -119,9 +119,9 @@ def test_limits_on_the_size_of_writes(new_vault, key):
     c.must(c.write("sys/policy/p", policy='path "*" { capabilities = ["deny"] } #' + "a" * 10000))
 
 
-def test_recovery_mode_is_refused(new_vault):
-    v = new_vault(args=["-recovery"])
-    assert v.spawn().process.wait(10) != 0 and "no recovery mode" in v.log
+def test_recovery_mode_is_refused_with_dev(new_vault):
+    v = new_vault(args=["-recovery", "-dev"])
+    assert v.spawn().process.wait(10) != 0 and "cannot be combined" in v.log
 
 
 @pytest.mark.parametrize("what, statuses", [("rekey", [405, 200]), ("generate_root", [200, 405])])

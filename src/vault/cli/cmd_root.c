@@ -40,11 +40,14 @@ static int print_root(struct cli *c, const struct json *s)
     return 0;
 }
 
-#define ROOT_PATH "sys/generate-root/attempt"
+static const char *path_of(struct cli *c, const char *step)
+{
+    return cli_fmt(c, "sys/generate-%s/%s", c->f.recovery_token ? "recovery-token" : "root", step);
+}
 
 static int root_status(struct cli *c, struct json **ret)
 {
-    int r = api_json(c, "GET", ROOT_PATH, NULL, ret);
+    int r = api_json(c, "GET", path_of(c, "attempt"), NULL, ret);
 
     if (r < 0)
         return r == API_SHOWN ? -1 : api_fail(c, r, "Error getting root generation status");
@@ -117,14 +120,14 @@ static int root_init(struct cli *c)
         return 1;
     json_set_cstr(body, "otp", json_cstr(&c->a, otp));
     json_set_cstr(body, "pgp_key", json_cstr(&c->a, key));
-    int r = api_json(c, "PUT", ROOT_PATH, body, &s);
+    int r = api_json(c, "PUT", path_of(c, "attempt"), body, &s);
     return r < 0 ? api_fail(c, r, "Error initializing root generation") : print_root(c, s);
 }
 
 static int root_cancel(struct cli *c)
 {
     struct json *unused;
-    int r = api_json(c, "DELETE", ROOT_PATH, NULL, &unused);
+    int r = api_json(c, "DELETE", path_of(c, "attempt"), NULL, &unused);
 
     if (r < 0)
         return api_fail(c, r, "Error canceling root token generation");
@@ -160,7 +163,7 @@ static int root_provide(struct cli *c, const char *arg)
     r = key_input_read(c, arg, "Operation nonce", nonce, "Unseal", &in);
     if (r)
         return r;
-    r = api_json(c, "PUT", "sys/generate-root/update", key_input_body(c, &in), &s);
+    r = api_json(c, "PUT", path_of(c, "update"), key_input_body(c, &in), &s);
     return r < 0 ? api_fail(c, r, "Error posting unseal key") : print_root(c, s);
 }
 
@@ -191,6 +194,7 @@ static const struct opt rows[] = {
     OPT_STR("otp", F(otp), .help = "One-time password of -init and -decode"),
     OPT_STR("decode", F(decode), .help = "Decode this token; -: from stdin"),
     OPT_STR("pgp-key", F(pgp_key), .arg = "FILE", .help = "Encrypt for this key instead"),
+    OPT_BOOL("recovery-token", F(recovery_token), .help = "Make the token for server -recovery"),
     OPT_END};
 
 const struct cli_command root_commands[] = {

@@ -49,6 +49,7 @@ struct cli_flags {
     char **pgp_keys, **recovery_pgp_keys, **nodes;
     char *root_token_pgp_key, *pgp_key, *target, *otp, *decode, *config;
     bool backup, backup_delete, backup_retrieve, generate_otp, retrieve, delete_backup;
+    bool recovery_token;
     char *start_time, *end_time;
     /* operator raft */
     char *leader_ca_cert, *leader_client_cert, *leader_client_key, *auto_join_scheme;

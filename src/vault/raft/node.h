@@ -87,6 +87,9 @@ int raft_node_remove(struct raft_node *n, uint64_t id, struct err *e);
  * the failure, and then the node is as before. */
 int raft_node_enter(struct raft_node *n, uint64_t id, const struct membership *m,
                     int (*write_keys)(struct request *rq, void *ctx), void *ctx);
+/* For a node that has been sealed since its start: does what a peers.json with only this node does.
+ * It has no effect on NULL or the only member. Returns 0 or the failure. */
+int raft_node_recover_alone(struct raft_node *n, struct err *e);
 /* Waits for a few election timeouts until some node is active, or this one. */
 bool raft_node_await_leader(struct raft_node *n);
 bool raft_node_take_lead(struct raft_node *n);

@@ -234,6 +234,20 @@ static int open_member(struct raft_node *n, struct checkpoint *c, const char *pe
     return 0;
 }
 
+int raft_node_recover_alone(struct raft_node *n, struct err *e)
+{
+    cleanup_free struct checkpoint *c = xmalloc(sizeof *c);
+    int r = n ? checkpoint_load(n->cluster.store, c, e) : 0;
+
+    if (r <= 0 || (c->membership.n == 1 && membership_find(&c->membership, c->member_id)))
+        return MIN(r, 0);
+    c->membership =
+        (struct membership){c->membership.cluster_id, c->membership.epoch + 1, 1, {n->self}};
+    c->membership.members[0].id = c->member_id;
+    c->membership.members[0].suffrage = SUFFRAGE_VOTER;
+    return raft_refuse_incomplete(n->cluster.store, e) ?: checkpoint_store(n->cluster.store, c, e);
+}
+
 /* Returns 1 for a member, 0 for a node that is alone, or a failure. */
 static int load_membership(struct raft_node *n, struct checkpoint *c, struct err *e)
 {

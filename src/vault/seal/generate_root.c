@@ -154,26 +154,51 @@ static int encode_token(struct request *rq, const struct generate_root *g, struc
     return 0;
 }
 
+static int answer_token(struct request *rq, const struct generate_root *g, struct slice token,
+                        unsigned required)
+{
+    struct slice encoded = SLICE_EMPTY;
+    int r = encode_token(rq, g, token, &encoded) ?: answer_status(rq, g, slice_str(""));
+
+    out_i64(rq, "progress", required);
+    out_bool(rq, "complete", true);
+    out_str(rq, "encoded_token", encoded);
+    out_str(rq, "encoded_root_token", encoded);
+    return r;
+}
+
 static int make_token(struct request *rq, const struct generate_root *g, unsigned required)
 {
     struct ending *end = arena_alloc(rq->arena, sizeof(*end));
-    struct slice token, encoded;
+    struct slice token;
     int r = end ? token_create_root(rq, &token) : -ENOMEM;
 
     if (r == 0)
-        r = encode_token(rq, g, token, &encoded);
+        r = answer_token(rq, g, token, required);
     if (r < 0)
         return r;
     *end = (struct ending){.seal = rq->vault->seal};
     memcpy(end->nonce, g->nonce, sizeof(end->nonce));
     request_on_done(rq, end_generation, end);
-    r = seal_claim(rq, &rq->vault->seal->root.ended_by);
-    if (r == 0)
-        r = answer_status(rq, g, slice_str(""));
-    out_i64(rq, "progress", required);
-    out_bool(rq, "complete", true);
-    out_str(rq, "encoded_token", encoded);
-    out_str(rq, "encoded_root_token", encoded);
+    return seal_claim(rq, &rq->vault->seal->root.ended_by);
+}
+
+/* Unsealing needs the lock, so it is released meanwhile. A failure discards the response. */
+static int make_recovery_token(struct request *rq, struct seal *s, unsigned required)
+{
+    cleanup_locked uint8_t *key = locked_alloc(SEAL_KEY_BYTES);
+    const struct slice random = ident_base62(rq->arena, SEAL_OTP_CHARS - strlen("hvr."));
+    const struct slice token = arena_fmt(rq->arena, "hvr.%.*s", SLICE_ARG(random));
+    const char *why = NULL;
+    int r = key ? seal_combine(rq, &s->root.given, required, key, &why) : -ENOMEM;
+
+    share_set_clear(&s->root.given);
+    if (r == -EINVAL)
+        return req_fail(rq, 400, "invalid key: %s", why);
+    r = r ?: answer_token(rq, &s->root, token, required);
+    pthread_mutex_unlock(&s->lock);
+    r = r ?: recovery_mode_open(rq, key, token);
+    pthread_mutex_lock(&s->lock);
     return r;
 }
 
@@ -204,6 +229,8 @@ static int update(struct request *rq, struct slice share)
         return r;
     if (g->given.n < c.threshold)
         return answer_status(rq, g, slice_str(""));
+    if (s->recovery_mode)
+        return make_recovery_token(rq, s, c.threshold);
     r = seal_check_shares(rq, &g->given, c.threshold, &why);
     if (r == 0)
         return make_token(rq, g, c.threshold);

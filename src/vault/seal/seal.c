@@ -1,5 +1,6 @@
 /* seal: the object itself, and the table of its routes. */
 #include "base/clock.h"
+#include "vault/seal/recovery_mode.h"
 #include "vault/seal/seal_internal.h"
 
 struct seal *seal_new(struct barrier *b)
@@ -168,6 +169,13 @@ const struct route seal_routes[] = {
      .help = "Begins, shows or cancels the making of a root token."},
     {"generate-root/update", .write = generate_root_update, .fields = share_fields, .anon = true,
      .help = "Takes one share for the making of a root token."},
+    {"generate-recovery-token/attempt", .read = generate_root_read, .write = generate_root_start,
+     .del = generate_root_cancel, .fields = generate_root_fields, .anon = true, .sealed_ok = true,
+     .there = recovery_mode_is_on,
+     .help = "Begins, shows or cancels the making of a recovery token."},
+    {"generate-recovery-token/update", .write = generate_root_update, .fields = share_fields,
+     .anon = true, .sealed_ok = true, .there = recovery_mode_is_on,
+     .help = "Takes one share for the making of a recovery token."},
     {"decode-token", .write = decode_token, .fields = decode_fields, .anon = true,
      .help = "Decodes a root token by its one-time password."},
     {"rotate", .write = rotate_write, .sudo = true, .help = "Adds a key to the key ring."},

@@ -8,6 +8,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "crypto/digest.h"
 #include "vault/core/ident.h"
 #include "vault/core/vault.h"
 #include "vault/seal/pgp.h"
@@ -95,6 +96,7 @@ struct seal {
     pthread_t thread;
     bool has_thread;
     struct join_state join;
+    bool recovery_mode;
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool woken;
@@ -102,6 +104,7 @@ struct seal {
     char unseal_nonce[SEAL_NONCE_BYTES];
     struct rekey rekey, recovery_rekey;
     struct generate_root root;
+    uint8_t recovery_token_hash[SHA256_BYTES]; /* It is zero until there is a token. */
 };
 
 static inline struct seal *seal_locked(struct request *rq)
@@ -166,6 +169,10 @@ int seal_root_by_plan(struct request *rq, const struct seal_config *stored,
 /* A member of a Raft cluster can write only as its leader, and so migrates after its unseal. If it
  * cannot take the lead, the migration stays due, and the response has a warning. */
 int seal_migrate_as_leader(struct request *rq, const uint8_t key[SEAL_KEY_BYTES]);
+
+/* recovery_mode.c: unseals with the key that the shares make, and accepts the token from then on.
+ * Call it without the lock. Returns 0, REQ_FAILED or an errno. */
+int recovery_mode_open(struct request *rq, const uint8_t key[SEAL_KEY_BYTES], struct slice token);
 
 /* join_state.c */
 void join_state_init(struct join_state *j);

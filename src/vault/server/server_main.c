@@ -20,6 +20,7 @@
 #include "vault/core/field.h"
 #include "vault/core/outside.h"
 #include "vault/seal/join.h"
+#include "vault/seal/recovery_mode.h"
 #include "vault/seal/seal.h"
 #include "vault/server/aliases.h"
 #include "vault/server/conf.h"
@@ -67,7 +68,7 @@ static const struct opt rows[] = {
     OPT_STR("log-rotate-duration", F(rotate_duration), .help = "Begin a new log file at this age"),
     OPT_STR("log-rotate-max-files", F(rotate_files), .help = "How many older log files are kept"),
     OPT_IGNORED("exit-on-core-shutdown", .arg = "", .help = "Accepted; has no effect"),
-    OPT_BOOL("recovery", F(recovery), .help = "Refused: there is no recovery mode"),
+    OPT_BOOL("recovery", F(recovery), .help = "Serve only sys/raw, for repairs"),
     OPT_IGNORED("experiment", .help = "Accepted; has no effect"),
     OPT_END};
 
@@ -433,7 +434,7 @@ static int open_vault(struct daemon *d, struct err *e)
         .ui = d->conf.ui,
         .introspection = d->conf.introspection,
         .no_lockout = lockout_disabled(),
-        .no_standby_reads = d->conf.no_standby_reads,
+        .no_standby_reads = d->conf.no_standby_reads || d->flags.recovery,
         .no_audit_prefix = !d->conf.audit_prefix,
         .no_audit_creation = !d->conf.audit_creation,
         .deny_slash = d->conf.deny_slash,
@@ -459,6 +460,8 @@ static int open_vault(struct daemon *d, struct err *e)
     if (r < 0)
         return r;
     d->vault->cluster = d->storage.cluster;
+    if (d->flags.recovery)
+        recovery_mode_enable(d->vault);
     return seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, &d->conf.tpm, e);
 }
 
@@ -666,11 +669,12 @@ static int start(struct daemon *d, struct err *e)
         notify_tell(NOTIFY_READY); /* sealed or not: people unseal it through the port */
     if (r == 0 && vault_sealed(d->vault))
         notify_tell("STATUS=Sealed");
-    if (r == 0)
+    if (r == 0 && !d->flags.recovery)
         r = seal_start(d->vault, e);
     if (r == 0 && d->storage.cluster)
         r = cluster_start(d->storage.cluster, d->vault, d->link, e);
-    if (r == 0 && server_conf_has_raft_node(&d->conf) && d->conf.retry_join->n)
+    if (r == 0 && server_conf_has_raft_node(&d->conf) && d->conf.retry_join->n &&
+        !d->flags.recovery)
         r = join_retry(d->vault, d->conf.retry_join, e);
     return r;
 }
@@ -720,8 +724,8 @@ static int parse_flags(struct daemon *d, struct opt_set *opts, int argc, char **
     if (r == 0 && nwords && !d->flags.help)
         r = err_set(e, ERR_USAGE, "unexpected argument '%s': vault server takes flags only",
                     words[0]);
-    if (r == 0 && d->flags.recovery && !d->flags.help)
-        r = err_set(e, ERR_USAGE, "there is no recovery mode; -restore=FILE restores a snapshot");
+    if (r == 0 && d->flags.recovery && (d->flags.dev || d->flags.restore))
+        r = err_set(e, ERR_USAGE, "-recovery cannot be combined with -dev or -restore");
     for (const struct opt *o = rows; o->type != OPT_TYPE_END; o++)
         if (o->type == OPT_TYPE_IGNORED && opt_given(opts, o->name))
             json_add(d->conf.warnings, json_fmt(&d->conf.arena, "-%s has no effect here", o->name));

@@ -9,6 +9,7 @@
 #include "vault/engine/db_call.h"
 #include "vault/engine/pki/acme/acme.h"
 #include "vault/identity/lockout.h"
+#include "vault/seal/recovery_mode.h"
 #include "vault/seal/seal.h"
 #include "vault/server/rotations.h"
 #include "vault/store/reserve.h"
@@ -153,6 +154,8 @@ static int make_ready(struct request *rq, struct err *e)
     /* Sealed again before it was ready: nothing may be started that nobody would stop. */
     if (barrier_sealed(v->barrier))
         return err_set(e, ERR_SEALED, "Vault is sealed");
+    if (recovery_mode_is_on(v))
+        return 0;
     lease_manager_reap(&v->halted, false);
     int r = audit_load(v->audit, rq, e);
     if (r == 0)
@@ -336,7 +339,7 @@ static void tick_mounts(struct vault *v, work_of work)
 
 void vault_tick(struct vault *v)
 {
-    if (barrier_sealed(v->barrier) || !cluster_leads(v->cluster))
+    if (barrier_sealed(v->barrier) || !cluster_leads(v->cluster) || recovery_mode_is_on(v))
         return;
     (void)vault_internal(v, tick_seal, NULL);
     if (__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST)) {
@@ -349,6 +352,6 @@ void vault_tick(struct vault *v)
 
 void vault_rotate_due(struct vault *v)
 {
-    if (!barrier_sealed(v->barrier) && cluster_leads(v->cluster))
+    if (!barrier_sealed(v->barrier) && cluster_leads(v->cluster) && !recovery_mode_is_on(v))
         tick_mounts(v, rotation_work);
 }

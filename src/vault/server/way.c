@@ -15,6 +15,7 @@
 #include "vault/identity/identity.h"
 #include "vault/identity/mfa.h"
 #include "vault/policy/policies.h"
+#include "vault/seal/recovery_mode.h"
 #include "vault/seal/seal.h"
 #include "vault/server/answer.h"
 #include "vault/server/forwarder.h"
@@ -387,7 +388,7 @@ static int process(struct request *rq)
     return run_handler(rq);
 }
 
-/* While sealed nothing answers but what says it can. */
+/* While sealed nothing answers but what says it can. Recovery mode has no mounts either. */
 static int process_sealed(struct request *rq)
 {
     struct slice sys = slice_str("sys/");
@@ -396,9 +397,11 @@ static int process_sealed(struct request *rq)
         rq->rest = slice_skip(rq->path, sys.n);
         rq->route = route_find(rq, &sys_engine);
     }
-    if (!works_sealed(rq))
-        return ERR_SEALED;
-    int r = route_resolve(rq, &sys_engine);
+    int r = recovery_mode_is_on(rq->vault) ? recovery_mode_admit(rq)
+            : works_sealed(rq)             ? 0
+                                           : ERR_SEALED;
+    if (r == 0)
+        r = route_resolve(rq, &sys_engine);
     return r < 0 ? r : route_run(rq);
 }
 
@@ -424,7 +427,9 @@ static int attempt(struct request *rq, bool active)
     int r = vault_internal_begin(v, rq->arena, rq);
     if (r < 0)
         return r;
-    r = vault_sealed(v) ? process_sealed(rq) : active ? process(rq) : process_on_standby(rq);
+    r = vault_sealed(v) || recovery_mode_is_on(v) ? process_sealed(rq)
+        : active                                  ? process(rq)
+                                                  : process_on_standby(rq);
     return vault_internal_end(rq, rq->moves ? REQ_ELSEWHERE : r);
 }
 
