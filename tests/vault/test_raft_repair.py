@@ -51,6 +51,17 @@ def test_a_snapshot_of_another_vault_needs_force_and_its_shares(raft, fresh):
     assert [node.get("other/a") for node in by_role(*nodes)] == [{"x": 1}] * 3
 
 
+@pytest.mark.slow
+def test_a_node_that_missed_a_forced_restore_logs_the_cure(raft, fresh):
+    *present, absent = raft.voters()
+    absent.stop()
+    assert put_back(present[0].client, take(fresh.client), "-force").status == 204
+    until(lambda: [node.health() for node in present] == [503] * 2)
+    active(*(node.knows(fresh).unseal() for node in present))
+    absent.start().unseal()
+    until(lambda: "missed a restore must join again" in absent.log)
+
+
 def test_a_restore_without_a_server_makes_a_node_that_is_alone(raft, tmp_path):
     first, second = raft.voters(2)
     first.put("kv/a", x=1)

@@ -17,6 +17,10 @@
 #define FORGET_NS   (60 * NS_PER_S) /* A node that is no member is forgotten after this silence. */
 #define PROBE_TICKS 2 /* A leader that is silent for so long is asked whether it still runs. */
 
+#define OTHER_KEYS_ADVICE                                                                          \
+    "; the nodes have different keys. One that has missed a restore must join again with an "      \
+    "empty directory"
+
 enum {
     STATUS_TAKEN = 204,
     STATUS_STRANGER = 409,
@@ -154,10 +158,11 @@ static void leave(struct raft_node *n, int (*seal)(struct node_job *j))
 static void note_failure(struct raft_peer *p, const struct link_response *response)
 {
     const struct cluster_member *m = membership_find(replica_membership(p->owner->replica), p->id);
-    char why[256];
+    char why[512];
 
     if (response->status < 0)
-        (void)snprintf(why, sizeof why, "%s", response->why);
+        (void)snprintf(why, sizeof why, "%s%s", response->why,
+                       strstr(response->why, "not trusted") ? OTHER_KEYS_ADVICE : "");
     else
         (void)snprintf(why, sizeof why, "%.*s", SLICE_ARG(response->body));
     if (!p->failing && m && response->status != ERR_CANCELED)
