@@ -302,3 +302,17 @@ def test_zero_means_the_default(new_vault):
     v = new_vault(settings='default_lease_ttl = "0"\nmax_lease_ttl = 0\nuser_lockout "all" { lockout_threshold = "0" }')
     tuning = v.start().init_and_unseal().client.read("sys/mounts/cubbyhole/tune").data
     assert tuning["default_lease_ttl"] == tuning["max_lease_ttl"] == 32 * 86400
+
+
+def test_a_unix_listener_has_its_mode_and_its_clients_have_no_address(raft):
+    def lookup(token):
+        return subprocess.run([v.binary, "token", "lookup"], env={"VAULT_ADDR": f"unix://{path}", "VAULT_TOKEN": token}, capture_output=True).returncode
+    v, group = raft.new(), os.getgid() or 12
+    path = v.dir / "socket"
+    v.block = f'}}\nlistener "unix" {{\naddress = "{path}"\nsocket_mode = "660"\nsocket_group = {group}'  # It comes before the one for TCP.
+    v.start().init_and_unseal().kill()
+    v.start().unseal().put("auth/token/roles/near", token_bound_cidrs="127.0.0.1")
+    assert (path.stat().st_mode & 0o777, path.stat().st_gid) == (0o660, group)
+    assert [lookup(token) for token in (v.root_token, v.put("auth/token/create/near", ttl="1h").auth["client_token"])] == [0, 2]
+    v.stop()
+    assert not path.exists()

@@ -10,7 +10,9 @@
 struct listener_conf {
     const char *host;
     uint16_t port;
-    const char *cluster_host;    /* Of cluster_address, or NULL. */
+    const char *path; /* Of a Unix socket, or NULL. Such listeners come last, and have no host. */
+    const char *socket_mode, *socket_user, *socket_group; /* Each may be NULL. */
+    const char *cluster_host;                             /* Of cluster_address, or NULL. */
     const char *cluster_mistake; /* Why its cluster_address cannot be read, or NULL. */
     uint16_t cluster_port;
     bool tls_disable, tls_require_client_cert, tls_no_client_certs, tls13_only, tls12_only;

@@ -483,10 +483,12 @@ static void sanitize(struct server_conf *c)
     for (size_t i = 0; i < c->nlisteners; i++) {
         struct json *l = json_obj(a), *config = json_obj(a);
         json_set_cstr(config, "address",
-                      json_fmt(a, "%s:%u", c->listeners[i].host, c->listeners[i].port));
+                      c->listeners[i].path
+                          ? json_cstr(a, c->listeners[i].path)
+                          : json_fmt(a, "%s:%u", c->listeners[i].host, c->listeners[i].port));
         json_set_cstr(config, "tls_disable", json_bool(a, c->listeners[i].tls_disable));
         json_set_cstr(l, "config", config);
-        json_set_cstr(l, "type", json_cstr(a, "tcp"));
+        json_set_cstr(l, "type", json_cstr(a, c->listeners[i].path ? "unix" : "tcp"));
         json_add(listeners, l);
     }
     json_set_cstr(o, "listeners", listeners);

@@ -62,9 +62,9 @@ static const struct conf_key keys[] = {
     {"proxy_api", V_WARN, 0},
     {"purpose", V_WARN, 0},
     {"role", V_WARN, 0},
-    {"socket_group", V_WARN, 0},
-    {"socket_mode", V_WARN, 0},
-    {"socket_user", V_WARN, 0},
+    {"socket_group", V_SKIP, 0},
+    {"socket_mode", V_SKIP, 0},
+    {"socket_user", V_SKIP, 0},
     {"x_forwarded_for_client_cert_header_decoders", V_WARN, 0},
     {NULL, V_SKIP, 0},
 };
@@ -343,7 +343,7 @@ static int check_json_limits(struct server_conf *c, const char *file, const stru
 static int take_rest(struct server_conf *c, const char *file, const struct json *kind,
                      struct listener_conf *l, struct err *e)
 {
-    const struct json *address = json_get(kind, "address");
+    const struct json *address = l->path ? NULL : json_get(kind, "address");
     struct json *proxies = json_get(kind, "x_forwarded_for_authorized_addrs");
     const struct json *headers = json_get(kind, "custom_response_headers");
     struct json *ciphers = json_get(kind, "tls_cipher_suites");
@@ -375,11 +375,45 @@ static int take_rest(struct server_conf *c, const char *file, const struct json 
     return r;
 }
 
+static const char *socket_setting(struct server_conf *c, const struct json *kind, const char *name)
+{
+    const struct json *v = json_get(kind, name);
+
+    return v && v->text.n ? arena_dup(&c->arena, v->text.p, v->text.n) : NULL;
+}
+
+/* As in Vault, a socket has no TLS. */
+static int take_socket(struct server_conf *c, const char *file, const struct json *kind,
+                       struct listener_conf *l, struct err *e)
+{
+    static const char *const names[] = {"socket_mode", "socket_user", "socket_group"};
+    const char **values[] = {&l->socket_mode, &l->socket_user, &l->socket_group};
+    const bool is_tcp = slice_eq_str(kind->key, "tcp");
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        *values[i] = socket_setting(c, kind, names[i]);
+        if (*values[i] && is_tcp)
+            conf_warn(c, file, json_get(kind, names[i]), "has no effect here");
+    }
+    if (is_tcp)
+        return 0;
+    l->path = socket_setting(c, kind, "address");
+    l->host = "";
+    l->port = 0;
+    l->tls_disable = true;
+    if (!l->path || l->cert || l->tls_require_client_cert)
+        return conf_bad(e, file, kind, "an address, and no TLS");
+    const char *mode = l->socket_mode ?: "";
+    if (mode[strspn(mode, "01234567")] || strtoul(mode, NULL, 8) > 0777)
+        return conf_bad(e, file, json_get(kind, "socket_mode"), "an octal mode such as \"660\"");
+    return 0;
+}
+
 int conf_take_listener(struct server_conf *c, const char *file, const struct json *kind,
                        struct err *e)
 {
-    if (!slice_eq_str(kind->key, "tcp"))
-        return conf_bad(e, file, kind, "a listener of type tcp");
+    if (!slice_eq_str(kind->key, "tcp") && !slice_eq_str(kind->key, "unix"))
+        return conf_bad(e, file, kind, "a listener of type tcp or unix");
     if (c->nlisteners == CONF_LISTENERS_MAX)
         return err_set(e, ERR_CONFIG, "%s: more than %d listeners", file, CONF_LISTENERS_MAX);
     struct listener_conf *l = &c->listeners[c->nlisteners];
@@ -387,7 +421,7 @@ int conf_take_listener(struct server_conf *c, const char *file, const struct jso
         .host = "127.0.0.1", .port = DEFAULT_PORT, .body_max = VAULT_BODY_MAX};
     int r = conf_take_keys(c, file, keys, kind, l, e);
     if (r == 0)
-        r = take_rest(c, file, kind, l, e);
+        r = take_socket(c, file, kind, l, e) ?: take_rest(c, file, kind, l, e);
     if (r < 0)
         return r;
     if (!l->tls_disable && (!l->cert || !l->key))
@@ -396,5 +430,10 @@ int conf_take_listener(struct server_conf *c, const char *file, const struct jso
                        "tls_disable = true for a test)",
                        file, kind->line);
     c->nlisteners++;
+    /* The first listener gives the defaults of the node's addresses. */
+    const struct listener_conf added = *l;
+    for (; !added.path && l > c->listeners && l[-1].path; l--)
+        *l = l[-1];
+    *l = added;
     return 0;
 }

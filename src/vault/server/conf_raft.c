@@ -147,7 +147,7 @@ static int choose_links(struct server_conf *c, uint16_t advertised_port, struct 
             return err_say(e, ERR_CONFIG, "%s", l->cluster_mistake);
         if (l->cluster_host)
             a = (struct link_address){l->cluster_host, l->cluster_port};
-        if (a.port && !is_taken(c, a))
+        if (a.port && !l->path && !is_taken(c, a))
             c->links[c->nlinks++] = a;
     }
     if (!c->nlinks)

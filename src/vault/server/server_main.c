@@ -31,6 +31,7 @@
 #include "vault/server/rotations.h"
 #include "vault/server/server_main.h"
 #include "vault/server/storage.h"
+#include "vault/server/unix_listener.h"
 #include "vault/sys/loggers.h"
 
 #define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
@@ -546,7 +547,9 @@ static int listen_all(struct daemon *d, struct err *e)
         const struct listener_conf *l = &d->conf.listeners[i];
         r = make_tls(l, &d->served[i].tls, e);
         if (r == 0)
-            r = io_server_listen(d->io, l->host, l->port, d->served[i].tls, &d->served[i].port, e);
+            r = l->path ? unix_listener_open(d->io, l, e)
+                        : io_server_listen(d->io, l->host, l->port, d->served[i].tls,
+                                           &d->served[i].port, e);
         io_server_set_timeouts(d->io, i, l->timeouts);
     }
     publish_validity(d);
@@ -560,9 +563,12 @@ static void print_settings(struct daemon *d)
     if (d->link)
         printf("%20s: %s\n", "Cluster Address", d->conf.cluster_addr);
     for (size_t i = 0; i < d->conf.nlisteners; i++)
-        printf("%18s %zu: tcp (addr: \"%s:%u\", tls: \"%s\")\n", "Listener", i + 1,
-               d->conf.listeners[i].host, d->served[i].port,
-               d->served[i].tls ? "enabled" : "disabled");
+        if (d->conf.listeners[i].path)
+            printf("%18s %zu: unix (addr: \"%s\")\n", "Listener", i + 1, d->conf.listeners[i].path);
+        else
+            printf("%18s %zu: tcp (addr: \"%s:%u\", tls: \"%s\")\n", "Listener", i + 1,
+                   d->conf.listeners[i].host, d->served[i].port,
+                   d->served[i].tls ? "enabled" : "disabled");
     printf("%20s: %s\n", "Mlock",
            d->conf.disable_mlock ? "supported: true, enabled: false"
                                  : "supported: true, enabled: true");
