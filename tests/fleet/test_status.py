@@ -254,7 +254,7 @@ def test_only_a_scraper_gets_metrics_and_it_gets_nothing_else(fleet):
         labels = group["labels"]
         page = a.sh(f"curl -sSf {scraper} {'-k' * (labels['role'] == 'worker')} https://{group['targets'][0]}{labels['__metrics_path__']}")
         assert {"fleet": 'timestamp_seconds{identity="client"}', "etcd": "etcd_server_has_leader 1",
-                "vault": "vault_core_unsealed 1", "flannel": "flannel_ready 1", "skydns": "skydns_etcd_current 1",
+                "vault": "vault_expire_num_leases ", "flannel": "flannel_ready 1", "skydns": "skydns_etcd_current 1",
                 "vulcand": "vulcand_store_current 1", "locksmith": 'locksmith_state{state="running"} 1'}[labels["job"]] in page
 
     def denied():

@@ -2,6 +2,7 @@
 on where they can, and all recovers when there is room again."""
 import json
 import os
+import re
 import time
 
 import pytest
@@ -269,7 +270,7 @@ def test_metrics_without_a_token_show_a_seal_and_a_failing_audit_device(small_di
 
     def metrics():
         with server.new_client("") as c:
-            return set(c.read("sys/metrics", format="prometheus").text.splitlines())
+            return set(re.sub("{.*}", "", c.read("sys/metrics", format="prometheus").text).splitlines())
     assert {"vault_core_unsealed 0", "vault_core_active 0"} <= metrics()
     server.init_and_unseal().seal()
     assert {"vault_core_unsealed 0", "vault_core_active 0"} <= metrics()

@@ -53,6 +53,7 @@ def test_prometheus_text_is_what_its_parser_expects(fresh):
             types[name] = kind
         else:
             name, value = line.split(" ")
+            name = name.partition("{")[0]
             values[name] = float(value)
             assert name in types or name.rsplit("_", 1)[0] in types
     assert types["vault_core_handle_request"] == "summary"

@@ -1,13 +1,19 @@
 /* role: the changes of a node's role, and its start and end. */
 #include "vault/cluster/cluster_internal.h"
 #include "vault/cluster/link.h"
+#include "vault/store/metrics.h"
 
 void cluster_set_role(struct cluster *c, enum cluster_role role, int64_t term)
 {
+    const uint64_t now_ns = clock_wall_ns(c->vault->clock);
+
     pthread_mutex_lock(&c->mutex);
+    if (role == ROLE_HANDING_OVER)
+        metric_observe(c->role == ROLE_ACTIVE ? TIME_LEADERSHIP_LOST : TIME_LEADERSHIP_FAILED,
+                       now_ns - MIN(now_ns, c->active_since_wall_ns));
     c->role = role;
     c->term = term;
-    c->active_since_wall_ns = clock_wall_ns(c->vault->clock);
+    c->active_since_wall_ns = now_ns;
     pthread_cond_broadcast(&c->changed);
     pthread_mutex_unlock(&c->mutex);
 }
@@ -66,6 +72,7 @@ void cluster_sealed(struct cluster *c)
 
 void cluster_step_down(struct cluster *c)
 {
+    METRIC_TIMED(TIME_STEP_DOWN);
     pthread_mutex_lock(&c->mutex);
     if (c->ha_enabled && !c->alone)
         c->must_resign = c->stepping_down = true;

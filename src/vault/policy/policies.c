@@ -7,6 +7,7 @@
 #include "base/utf8.h"
 #include "crypto/digest.h"
 #include "vault/policy/policy_internal.h"
+#include "vault/store/metrics.h"
 
 /* A policy as parsed from what is stored. No two of them, of different texts or times, have the
  * same serial. */
@@ -216,6 +217,7 @@ static int merge_own(struct request *rq, const struct merged *shared,
 int policies_acl(struct request *rq, const struct slice *names, size_t n,
                  const struct policy_subject *subject, const struct acl **ret)
 {
+    METRIC_TIMED(TIME_POLICY_GET);
     struct recipe of = {0};
     const struct merged *m = NULL;
     int r = merge_shared(rq, names, n, &of, &m);
@@ -362,6 +364,7 @@ static int check_name(struct request *rq, struct slice name)
 
 int policies_write(struct request *rq)
 {
+    METRIC_TIMED(TIME_POLICY_SET);
     struct slice name = req_str(rq, "name"), text;
     struct policy *p;
     struct err e = {0};

@@ -2,6 +2,7 @@
 #include "base/log.h"
 #include "crypto/digest.h"
 #include "vault/raft/node_internal.h"
+#include "vault/store/metrics.h"
 
 /* Election timeouts. A change may need two rounds and a silent member. */
 #define WAIT_ELECTIONS 5
@@ -40,6 +41,8 @@ int calls_append(struct store_log *log, const struct batch *b, bool without_lead
             : !disk_admit(n, b)     ? -ENOSPC
                                     : 0;
     if (r == 0) {
+        METRIC_TIMED(TIME_RAFT_COMMIT);
+        metric_add(COUNT_RAFT_APPLY);
         n->append.state = CALL_POSTED;
         n->append.batch = b;
         n->append.term = (uint64_t)c->term;

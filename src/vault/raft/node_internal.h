@@ -97,7 +97,7 @@ struct raft_node {
     struct replica_status status; /* All zero unless it is running. */
     uint64_t retry_ns, retry_ms, linger_until_ns, take_over_ns;
     uint64_t leader_seen_ns, leader_heard_ns; /* When one was last known, and last heard from. */
-    uint64_t reported_leader;
+    uint64_t reported_leader, candidate_term;
     uint64_t failed_index;   /* The first entry that a failed replica had not applied, or 0. */
     uint64_t next_keys_ns;   /* The link's keys are not advanced before this time. */
     uint64_t autopilot_term; /* For which the settings were read. */

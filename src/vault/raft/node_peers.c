@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "raft/message_wire.h"
 #include "vault/raft/node_internal.h"
+#include "vault/store/metrics.h"
 
 #define PATH        "/raft/messages"
 #define QUEUE_BYTES (16U << 20) /* Raft's window is far smaller, so only a stuck node fills it. */
@@ -81,8 +82,13 @@ bool peer_responds(const struct raft_peer *p, uint64_t now_ns)
 
 void peers_send(void *node, const struct raft_message *m)
 {
+    struct raft_node *n = node;
     struct raft_peer *p = find_or_add(node, m->to, NULL);
 
+    if (m->type == RAFT_MSG_VOTE && m->term != n->candidate_term) {
+        n->candidate_term = m->term;
+        metric_add(COUNT_RAFT_CANDIDATE);
+    }
     if (!p)
         return;
     size_t start = p->queue.n;
@@ -244,6 +250,8 @@ void peers_tick(struct raft_node *n, uint64_t now_ns)
         bool leader_is_silent = now_ns > n->leader_heard_ns + PROBE_TICKS * REPLICA_TICK_NS;
         if (n->status.leader != n->status.id && leader_is_silent)
             p->due |= p->id == n->status.leader || now_ns > p->sent_ns + node_election_ns(n);
+        if (n->status.ready && peer_responds(p, now_ns))
+            metric_observe(TIME_RAFT_CONTACT, now_ns - p->heard_ns);
         if (!membership_find(m, p->id) && !p->call && now_ns > p->heard_ns + FORGET_NS)
             peer_free(p);
     }

@@ -1,6 +1,7 @@
 /* node_report: copies what the loop's thread knows to where the other threads read it. */
 #include "base/log.h"
 #include "vault/raft/node_internal.h"
+#include "vault/store/metrics.h"
 
 #define LEADERLESS_ELECTIONS 5 /* After so many timeouts without a leader, the quorum is lost. */
 #define LISTED_NS            (15 * NS_PER_S) /* sys/ha-status has the nodes heard within it, as in Vault. */
@@ -128,6 +129,8 @@ void report_status(struct raft_node *n, uint64_t now_ns)
     n->nodes_changed = false;
     if (s->leader && (s->leader == s->id || s->leader != n->reported_leader))
         n->leader_heard_ns = now_ns;
+    if (s->leader && s->leader != n->reported_leader)
+        metric_add(s->leader == s->id ? COUNT_RAFT_LEADER : COUNT_RAFT_FOLLOWER);
     n->reported_leader = s->leader;
     /* A non-voter holds no election, so Raft goes on naming a leader that has become silent. */
     bool hears_leader = s->leader && now_ns < n->leader_heard_ns + node_election_ns(n);

@@ -1,6 +1,7 @@
 #include "vault/server/forwarder.h"
 
 #include "base/log.h"
+#include "vault/store/metrics.h"
 
 #define POLL_MS     10
 #define RESPONSE_MS 95000 /* Vault gives a request 90 seconds. */
@@ -100,6 +101,9 @@ static void on_response(void *ctx, const struct link_response *response)
 
     list_del(&request->node);
     f->nsent--;
+    metric_observe(TIME_FORWARD, uv_hrtime() - request->sent_ns);
+    if (failed)
+        metric_add(COUNT_FORWARD_ERROR);
     if (failed || response->status == FORWARD_NOT_ACTIVE)
         f->limit = LIMIT_MIN; /* There may be no connections to the next node yet. */
     if (failed && now_ms(f) >= f->log_ms) {
@@ -139,6 +143,7 @@ static void send_now(struct forwarder *f, struct forward *request, struct slice 
         return;
     }
     f->nsent++;
+    request->sent_ns = uv_hrtime();
     add(f, &f->sent, request);
 }
 

@@ -27,7 +27,7 @@ struct forward {
     struct link_call *call;
     char to[CLUSTER_ADDRESS_MAX + 1];
     bool repeated;
-    uint64_t deadline_ms, deposed_ms;
+    uint64_t deadline_ms, deposed_ms, sent_ns;
 };
 
 /* Exactly one of them ends each call of forwarder_wait or forwarder_send, possibly from within. */

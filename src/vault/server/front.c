@@ -15,6 +15,7 @@
 #include "vault/server/state_backend.h"
 #include "vault/server/ui.h"
 #include "vault/core/upload.h"
+#include "vault/store/metrics.h"
 #include "vault/sys/cors.h"
 #include "vault/sys/snapshot.h"
 
@@ -391,6 +392,7 @@ static void reply(struct call *c)
     if (!c->rq.standby.forwarded) /* Otherwise the standby's listener adds its own. */
         n = listener_headers(listener_of(c->front, c->peer.listener), a->status, h, n,
                              ARRAY_LEN(h));
+    metric_add_response(a->status);
     bool streamed = c->rq.stream && !a->errors && !slice_eq_str(c->http.method, "HEAD");
     if (streamed)
         streams_add(c->front->streams, c->x, a->status, h, n, take_ptr(&c->rq.stream));
@@ -482,6 +484,7 @@ static void reply_late(struct call *c)
         {SLICE_LIT("Content-Type"), SLICE_LIT("application/json")}, date_header()};
     size_t n = listener_headers(listener_of(c->front, c->peer.listener), 500, h, 2, ARRAY_LEN(h));
 
+    metric_add_response(500);
     on_abort(x);
     x->ops->reply(x, 500, h, n,
                   SLICE_LIT("{\"errors\":[\"max_request_duration has passed, so the request may or "

@@ -33,6 +33,7 @@
 #include "vault/server/storage.h"
 #include "vault/server/unix_listener.h"
 #include "vault/sys/loggers.h"
+#include "vault/sys/usage.h"
 
 #define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
 #define STOP_GRACE_MS 2000         /* answers on their way out when we are told to end */
@@ -101,7 +102,7 @@ struct daemon {
     struct served served[CONF_LISTENERS_MAX];
     uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
-    struct chore tick, sweep, reopen;
+    struct chore tick, sweep, usage, reopen;
     uint64_t ticked_ns; /* When the periodic work of all mounts last began. Monotonic. */
     bool settled;       /* The code that starting and unsealing needed has been given back. */
     bool ending;
@@ -165,6 +166,11 @@ static void sweep(struct daemon *d)
         d->settled = true;
         heap_give_back_code();
     }
+}
+
+static void count_usage(struct daemon *d)
+{
+    usage_tick(d->vault);
 }
 
 static void on_log_tick(uv_timer_t *t)
@@ -257,6 +263,7 @@ static void on_disconnected(void *ctx)
     io_daemon_release_signals(&d->daemon);
     uv_close((uv_handle_t *)&d->tick.timer, NULL);
     uv_close((uv_handle_t *)&d->sweep.timer, NULL);
+    uv_close((uv_handle_t *)&d->usage.timer, NULL);
     uv_close((uv_handle_t *)&d->reopen.timer, NULL);
     uv_close((uv_handle_t *)&d->log_tick, NULL);
 }
@@ -627,6 +634,7 @@ static void catch_signals(struct daemon *d)
     d->ticked_ns = clock_mono_ns(&clock_system);
     chore_start(d, &d->tick, tick, ROTATIONS_MS);
     chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);
+    chore_start(d, &d->usage, count_usage, USAGE_TICK_MS);
     d->reopen = (struct chore){.daemon = d, .work = reopen};
     uv_timer_init(&d->daemon.loop, &d->reopen.timer);
     uv_timer_init(&d->daemon.loop, &d->log_tick);

@@ -12,6 +12,7 @@
 #include "vault/seal/recovery_mode.h"
 #include "vault/seal/seal.h"
 #include "vault/server/rotations.h"
+#include "vault/store/metrics.h"
 #include "vault/store/reserve.h"
 #include "vault/sys/cors.h"
 #include "vault/sys/mounts.h"
@@ -147,6 +148,7 @@ void vault_seal(struct vault *v)
 
 static int make_ready(struct request *rq, struct err *e)
 {
+    METRIC_TIMED(TIME_POST_UNSEAL);
     struct vault *v = rq->vault;
     struct lease_manager *leases;
     bool unfinished;

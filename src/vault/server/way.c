@@ -4,6 +4,8 @@
  *     mount and route -> token -> acl -> audit -> handler -> lease, token, wrapping -> commit ->
  * audit
  */
+#include <ctype.h>
+
 #include "base/log.h"
 #include "vault/audit/audit.h"
 #include "vault/cluster/cluster.h"
@@ -562,6 +564,19 @@ static int try_all(struct request *rq, bool active)
     return r;
 }
 
+/* As "route.read.secret-". Paths that Prometheus could not tell apart share a name. */
+static void time_route(const struct request *rq, uint64_t began_ns)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    char name[SERIES_KEY_MAX];
+    char *at = stpcpy(stpcpy(stpcpy(name, "route."), vault_op_name(rq->op)), ".");
+
+    for (size_t i = 0; i < rq->mount->path.n && at < name + sizeof name - 1; i++)
+        *at++ = (char)(isalnum(rq->mount->path.p[i]) ? rq->mount->path.p[i] : '-');
+    *at = 0;
+    series_observe(&metric_mount_timers, SERIES(name), now_ns - began_ns, now_ns);
+}
+
 /* Whether it has come to its answer. */
 static bool handle(struct request *rq, bool active)
 {
@@ -577,6 +592,8 @@ static bool handle(struct request *rq, bool active)
     if (r >= 0 && rq->then)
         r = rq->then(rq);
     settle_status(rq, r);
+    if (rq->mount && rq->route && rq->audited && rq->resp.status != 403)
+        time_route(rq, timer.began_ns);
     tell_response(rq);
     if (rq->seal_after && r >= 0)
         vault_seal(rq->vault);

@@ -22,6 +22,22 @@ static const char *const time_names[METRIC_TIMES] = {
     [TIME_LEASE_REGISTER] = "expire.register",
     [TIME_SEAL_ENCRYPT] = "seal.encrypt.time",
     [TIME_SEAL_DECRYPT] = "seal.decrypt.time",
+    [TIME_TOKEN_LOOKUP] = "token.lookup",
+    [TIME_TOKEN_STORE] = "token.store",
+    [TIME_TOKEN_REVOKE] = "token.revoke-tree",
+    [TIME_LEASE_REGISTER_TOKEN] = "expire.register-auth",
+    [TIME_LEASE_RENEW] = "expire.renew",
+    [TIME_LEASE_RENEW_TOKEN] = "expire.renew-token",
+    [TIME_LEASE_REVOKE] = "expire.revoke",
+    [TIME_POLICY_GET] = "policy.get_policy",
+    [TIME_POLICY_SET] = "policy.set_policy",
+    [TIME_POST_UNSEAL] = "core.post_unseal",
+    [TIME_STEP_DOWN] = "core.step_down",
+    [TIME_LEADERSHIP_LOST] = "core.leadership_lost",
+    [TIME_LEADERSHIP_FAILED] = "core.leadership_setup_failed",
+    [TIME_FORWARD] = "ha.rpc.client.forward",
+    [TIME_RAFT_COMMIT] = "raft.commitTime",
+    [TIME_RAFT_CONTACT] = "raft.leader.lastContact",
 };
 static const char *const count_names[METRIC_COUNTS] = {
     [COUNT_AUDIT_REQUEST_FAILURE] = "audit.log_request_failure",
@@ -33,15 +49,24 @@ static const char *const count_names[METRIC_COUNTS] = {
     [COUNT_SEAL_ENCRYPT_ERROR] = "seal.encrypt.error",
     [COUNT_SEAL_DECRYPT] = "seal.decrypt",
     [COUNT_SEAL_DECRYPT_ERROR] = "seal.decrypt.error",
+    [COUNT_ROOT_TOKEN] = "token.create_root",
+    [COUNT_FORWARD_ERROR] = "ha.rpc.client.forward.errors",
+    [COUNT_RAFT_APPLY] = "raft.apply",
+    [COUNT_RAFT_CANDIDATE] = "raft.state.candidate",
+    [COUNT_RAFT_FOLLOWER] = "raft.state.follower",
+    [COUNT_RAFT_LEADER] = "raft.state.leader",
 };
 
 /* The lock is nearly always free: it is there for the reader, and for threads past PARTS. */
 static struct part {
     _Alignas(64) pthread_mutex_t lock;
-    struct metric_sample times[METRIC_TIMES];
+    struct summary *times[METRIC_TIMES];
     _Atomic uint64_t counts[METRIC_COUNTS];
 } parts[PARTS] = {[0 ... PARTS - 1] = {.lock = PTHREAD_MUTEX_INITIALIZER}};
 
+struct series_set metric_counters = SERIES_SET_INIT, metric_mount_timers = SERIES_SET_INIT;
+
+static _Atomic uint64_t responses[METRIC_STATUSES];
 static _Atomic unsigned threads;
 static _Thread_local struct part *own;
 
@@ -62,26 +87,51 @@ struct metric_timer metric_timer_begin(enum metric_time what)
     return (struct metric_timer){what, clock_mono_ns(&clock_system)};
 }
 
-static void add_sample(struct metric_sample *to, const struct metric_sample *s)
+static void observe(enum metric_time what, uint64_t duration_ns, uint64_t now_ns)
 {
-    if (!s->count)
-        return;
-    to->min = to->count ? MIN(to->min, s->min) : s->min;
-    to->max = MAX(to->max, s->max);
-    to->count += s->count;
-    to->sum += s->sum;
-    to->sum_of_squares += s->sum_of_squares;
+    struct part *p = part_of_thread();
+
+    pthread_mutex_lock(&p->lock);
+    p->times[what] = p->times[what] ?: xcalloc(1, sizeof(struct summary));
+    summary_observe(p->times[what], duration_ns, now_ns);
+    pthread_mutex_unlock(&p->lock);
+}
+
+void metric_observe(enum metric_time what, uint64_t duration_ns)
+{
+    observe(what, duration_ns, clock_mono_ns(&clock_system));
 }
 
 void metric_timer_end(struct metric_timer *t)
 {
-    struct part *p = part_of_thread();
-    double ms = (double)(clock_mono_ns(&clock_system) - t->began_ns) / NS_PER_MS;
-    struct metric_sample one = {1, ms, ms * ms, ms, ms};
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
 
-    pthread_mutex_lock(&p->lock);
-    add_sample(&p->times[t->what], &one);
-    pthread_mutex_unlock(&p->lock);
+    observe(t->what, now_ns - t->began_ns, now_ns);
+}
+
+void metric_add_response(int status)
+{
+    if (status > 0 && status < METRIC_STATUSES)
+        atomic_fetch_add_explicit(&responses[status], 1, memory_order_relaxed);
+}
+
+uint64_t metric_responses_read(int status)
+{
+    return responses[status];
+}
+
+const char *metric_ttl_label(int64_t ttl_s)
+{
+    static const struct {
+        int64_t minutes;
+        const char *label;
+    } bounds[] = {{1, "1m"},    {10, "10m"},  {20, "20m"},   {60, "1h"},    {120, "2h"},
+                  {1440, "1d"}, {2880, "2d"}, {10080, "7d"}, {43200, "30d"}};
+
+    for (size_t i = 0; ttl_s && i < ARRAY_LEN(bounds); i++)
+        if (ttl_s <= 60 * bounds[i].minutes)
+            return bounds[i].label;
+    return "+Inf";
 }
 
 const char *metric_time_name(enum metric_time what)
@@ -94,13 +144,15 @@ const char *metric_count_name(enum metric_count what)
     return count_names[what];
 }
 
-struct metric_sample metric_time_read(enum metric_time what)
+struct summary metric_time_read(enum metric_time what)
 {
-    struct metric_sample all = {0};
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    struct summary all = {0};
 
     for (size_t i = 0; i < PARTS; i++) {
         pthread_mutex_lock(&parts[i].lock);
-        add_sample(&all, &parts[i].times[what]);
+        if (parts[i].times[what])
+            summary_merge(&all, parts[i].times[what], now_ns);
         pthread_mutex_unlock(&parts[i].lock);
     }
     return all;

@@ -8,8 +8,7 @@
 #ifndef VAULT_STORE_METRICS_H
 #define VAULT_STORE_METRICS_H
 
-#include <stddef.h>
-#include <stdint.h>
+#include "vault/store/series.h"
 
 enum metric_time {
     TIME_HANDLE_REQUEST,
@@ -25,6 +24,22 @@ enum metric_time {
     TIME_LEASE_REGISTER,
     TIME_SEAL_ENCRYPT,
     TIME_SEAL_DECRYPT,
+    TIME_TOKEN_LOOKUP,
+    TIME_TOKEN_STORE,
+    TIME_TOKEN_REVOKE,
+    TIME_LEASE_REGISTER_TOKEN,
+    TIME_LEASE_RENEW,
+    TIME_LEASE_RENEW_TOKEN,
+    TIME_LEASE_REVOKE,
+    TIME_POLICY_GET,
+    TIME_POLICY_SET,
+    TIME_POST_UNSEAL,
+    TIME_STEP_DOWN,
+    TIME_LEADERSHIP_LOST,
+    TIME_LEADERSHIP_FAILED,
+    TIME_FORWARD,
+    TIME_RAFT_COMMIT,
+    TIME_RAFT_CONTACT,
     METRIC_TIMES
 };
 
@@ -38,15 +53,22 @@ enum metric_count {
     COUNT_SEAL_ENCRYPT_ERROR,
     COUNT_SEAL_DECRYPT,
     COUNT_SEAL_DECRYPT_ERROR,
+    COUNT_ROOT_TOKEN,
+    COUNT_FORWARD_ERROR,
+    COUNT_RAFT_APPLY,
+    COUNT_RAFT_CANDIDATE,
+    COUNT_RAFT_FOLLOWER,
+    COUNT_RAFT_LEADER,
     METRIC_COUNTS
 };
 
-/* Durations in milliseconds. */
-struct metric_sample {
-    uint64_t count;
-    double sum, sum_of_squares, min, max;
-};
+/* Counters with labels, and the timers of mounts. Many mounts must not crowd out the counters. */
+extern struct series_set metric_counters, metric_mount_timers;
 
+/* Returns Vault's label creation_ttl for a TTL, where 0 means none. */
+const char *metric_ttl_label(int64_t ttl_s);
+void metric_add_response(int status);
+void metric_observe(enum metric_time what, uint64_t duration_ns);
 void metric_add(enum metric_count what);
 /* For a scope, left by whichever way: METRIC_TIMED(TIME_BARRIER_GET); */
 struct metric_timer {
@@ -62,7 +84,9 @@ void metric_timer_end(struct metric_timer *t);
 /* "core.handle_request": without the "vault." before it. */
 const char *metric_time_name(enum metric_time what);
 const char *metric_count_name(enum metric_count what);
-struct metric_sample metric_time_read(enum metric_time what);
+struct summary metric_time_read(enum metric_time what);
 uint64_t metric_count_read(enum metric_count what);
+#define METRIC_STATUSES 600
+uint64_t metric_responses_read(int status);
 
 #endif

@@ -47,8 +47,8 @@ static int count_entities(struct request *rq)
 static int count_requests(struct request *rq)
 {
     struct json *counters = json_arr(rq->arena), *one = json_obj(rq->arena);
-    struct metric_sample requests = metric_time_read(TIME_HANDLE_REQUEST);
-    struct metric_sample logins = metric_time_read(TIME_HANDLE_LOGIN);
+    struct summary requests = metric_time_read(TIME_HANDLE_REQUEST);
+    struct summary logins = metric_time_read(TIME_HANDLE_LOGIN);
 
     json_set_cstr(one, "start_time",
                   json_str(rq->arena, time_rfc3339(rq->arena, rq->vault->started_ns)));

@@ -6,18 +6,21 @@
 #include <math.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/resource.h>
 #include <time.h>
 
 #include "vault/core/inflight.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
 #include "vault/engine/tfstate/tfstate.h"
+#include "vault/identity/lockout.h"
 #include "vault/raft/node.h"
 #include "vault/seal/seal.h"
 #include "vault/sys/tables.h"
+#include "vault/sys/usage.h"
 #include "vault/token/lease.h"
 
-#define TEXT_MAX       (256 * 1024)    /* some hundred lines */
+#define TEXT_MAX       (16U << 20)     /* All sets of series fit when they are full. */
 #define LEASES_GOOD_NS (10 * NS_PER_S) /* counting them reads every key: not at each call */
 #define PAGE_BYTES     ((uint64_t)sysconf(_SC_PAGESIZE))
 
@@ -27,28 +30,65 @@ struct report {
     struct json *gauges, *counters, *samples;
     struct buf text;
     bool as_text;
+    char family[SERIES_KEY_MAX]; /* The name whose type was written last. */
+    char cluster[SERIES_KEY_MAX];
     double age_s; /* over which rates are */
 };
 
 /* "core.handle_request" as "vault_core_handle_request". */
 static void put_name(struct report *r, const char *name)
 {
-    buf_append_str(&r->text, "vault_");
+    if (!slice_starts(slice_str(name), SLICE_LIT("process_")))
+        buf_append_str(&r->text, "vault_");
     for (; *name; name++)
         buf_append_byte(&r->text, *name == '.' || *name == '-' ? '_' : (uint8_t)*name);
 }
 
+/* The series of one name must follow each other. */
 static void put_type(struct report *r, const char *name, const char *type)
 {
+    if (!strcmp(r->family, name))
+        return;
+    (void)snprintf(r->family, sizeof r->family, "%s", name);
     buf_append_str(&r->text, "# TYPE ");
     put_name(r, name);
     buf_printf(&r->text, " %s\n", type);
 }
 
-static void put_line(struct report *r, const char *name, const char *suffix, double v)
+static const char *label_value(const struct report *r, const char *const *label)
 {
-    put_name(r, name);
-    buf_printf(&r->text, "%s %.17g\n", suffix, v);
+    return strcmp(label[0], "cluster") ? label[1] : r->cluster;
+}
+
+/* Prometheus takes an empty label for none. */
+static void put_label(struct report *r, size_t start, const char *name, const char *value)
+{
+    if (!*value)
+        return;
+    buf_printf(&r->text, "%c%s=\"", r->text.n == start ? '{' : ',', name);
+    for (; *value; value++) {
+        if (strchr("\\\"\n", *value))
+            buf_append_byte(&r->text, '\\');
+        buf_append_byte(&r->text, *value == '\n' ? 'n' : (uint8_t)*value);
+    }
+    buf_append_byte(&r->text, '"');
+}
+
+static void put_line(struct report *r, const char *const *id, const char *suffix,
+                     const char *quantile, double v)
+{
+    put_name(r, id[0]);
+    buf_append_str(&r->text, suffix);
+    const size_t start = r->text.n;
+    for (id++; *id; id += 2)
+        put_label(r, start, id[0], label_value(r, id));
+    put_label(r, start, "quantile", quantile);
+    if (r->text.n > start)
+        buf_append_byte(&r->text, '}');
+    if (isnan(v))
+        buf_append_str(&r->text, " NaN\n");
+    else
+        buf_printf(&r->text, " %.17g\n", v);
 }
 
 static struct json *number(struct report *r, double v)
@@ -56,32 +96,35 @@ static struct json *number(struct report *r, double v)
     return json_raw(r->arena, arena_fmt(r->arena, "%.17g", v));
 }
 
-static struct json *row(struct report *r, struct json *list, const char *name)
+static struct json *row(struct report *r, struct json *list, const char *const *id)
 {
-    struct json *o = json_obj(r->arena);
+    struct json *o = json_obj(r->arena), *labels = json_obj(r->arena);
 
-    json_set_cstr(o, "Name", json_fmt(r->arena, "vault.%s", name));
-    json_set_cstr(o, "Labels", json_obj(r->arena));
+    json_set_cstr(o, "Name", json_fmt(r->arena, "vault.%s", id[0]));
+    for (id++; *id; id += 2)
+        json_set(labels, arena_fmt(r->arena, "%s", id[0]),
+                 json_fmt(r->arena, "%s", label_value(r, id)));
+    json_set_cstr(o, "Labels", labels);
     json_add(list, o);
     return o;
 }
 
-static void gauge(struct report *r, const char *name, double v)
+static void gauge(struct report *r, const char *const *id, double v)
 {
     if (!r->as_text) {
-        json_set_cstr(row(r, r->gauges, name), "Value", number(r, v));
+        json_set_cstr(row(r, r->gauges, id), "Value", number(r, v));
         return;
     }
-    put_type(r, name, "gauge");
-    put_line(r, name, "", v);
+    put_type(r, id[0], "gauge");
+    put_line(r, id, "", "", v);
 }
 
-static void statistics(struct report *r, struct json *list, const char *name,
-                       const struct metric_sample *s)
+static void statistics(struct report *r, struct json *list, const char *const *id,
+                       const struct summary *s)
 {
     double n = (double)s->count, mean = s->sum / n;
     double spread = s->count > 1 ? (s->sum_of_squares - s->sum * mean) / (n - 1) : 0;
-    struct json *o = row(r, list, name);
+    struct json *o = row(r, list, id);
 
     json_set_cstr(o, "Count", json_i64(r->arena, (int64_t)s->count));
     json_set_cstr(o, "Rate", number(r, s->sum / r->age_s));
@@ -92,39 +135,55 @@ static void statistics(struct report *r, struct json *list, const char *name,
     json_set_cstr(o, "Stddev", number(r, sqrt(MAX(spread, 0.0))));
 }
 
-static void sample(struct report *r, const char *name, const struct metric_sample *s)
+static void sample(struct report *r, const char *const *id, const struct summary *s)
 {
-    if (!s->count)
-        return;
+    static const char *const quantiles[] = {"0.5", "0.9", "0.99"};
+
     if (!r->as_text) {
-        statistics(r, r->samples, name, s);
+        if (s->count)
+            statistics(r, r->samples, id, s);
         return;
     }
-    put_type(r, name, "summary");
-    put_line(r, name, "_sum", s->sum);
-    put_line(r, name, "_count", (double)s->count);
+    put_type(r, id[0], "summary");
+    for (size_t i = 0; i < ARRAY_LEN(quantiles); i++)
+        put_line(r, id, "", quantiles[i], summary_quantile(s, strtod(quantiles[i], NULL)));
+    put_line(r, id, "_sum", "", s->sum);
+    put_line(r, id, "_count", "", (double)s->count);
 }
 
 /* What only ever grows, by one at a time. */
-static void counter(struct report *r, const char *name, uint64_t n)
+static void counter(struct report *r, const char *const *id, uint64_t n)
 {
-    struct metric_sample s = {n, (double)n, (double)n, 1, 1};
+    struct summary s = {n, (double)n, (double)n, 1, 1};
 
     if (r->as_text) {
-        put_type(r, name, "counter");
-        put_line(r, name, "", (double)n);
+        put_type(r, id[0], "counter");
+        put_line(r, id, "", "", (double)n);
     } else if (n) {
-        statistics(r, r->counters, name, &s);
+        statistics(r, r->counters, id, &s);
     }
+}
+
+static void add_event(void *r, const char *const *id, uint64_t n, const struct summary *timer)
+{
+    if (timer)
+        sample(r, id, timer);
+    else
+        counter(r, id, n);
+}
+
+static void add_usage(void *r, const char *const *id, uint64_t n, const struct summary *timer)
+{
+    gauge(r, id, (double)n);
 }
 
 /*
  * What is measured on the spot.
  */
 
-static size_t count_threads(void)
+static size_t count_entries(const char *path)
 {
-    DIR *d = opendir("/proc/self/task");
+    DIR *d = opendir(path);
     size_t n = 0;
 
     while (d && readdir(d))
@@ -150,10 +209,24 @@ static void add_memory(struct report *r)
 {
     struct mallinfo2 m = mallinfo2();
 
-    gauge(r, "runtime.alloc_bytes", (double)(m.uordblks + m.hblkhd));
-    gauge(r, "runtime.num_threads", (double)count_threads());
-    gauge(r, "runtime.resident_bytes", (double)resident_bytes());
-    gauge(r, "runtime.sys_bytes", (double)(m.arena + m.hblkhd));
+    gauge(r, SERIES("runtime.alloc_bytes"), (double)(m.uordblks + m.hblkhd));
+    gauge(r, SERIES("runtime.num_threads"), (double)count_entries("/proc/self/task"));
+    gauge(r, SERIES("runtime.resident_bytes"), (double)resident_bytes());
+    gauge(r, SERIES("runtime.sys_bytes"), (double)(m.arena + m.hblkhd));
+}
+
+/* Go's client library gives these to Prometheus only. */
+static void add_process(const struct vault *v, struct report *r)
+{
+    struct rlimit files;
+
+    put_type(r, "process_cpu_seconds_total", "counter");
+    put_line(r, SERIES("process_cpu_seconds_total"), "", "", (double)clock() / CLOCKS_PER_SEC);
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0)
+        gauge(r, SERIES("process_max_fds"), (double)files.rlim_cur);
+    gauge(r, SERIES("process_open_fds"), (double)count_entries("/proc/self/fd"));
+    gauge(r, SERIES("process_resident_memory_bytes"), (double)resident_bytes());
+    gauge(r, SERIES("process_start_time_seconds"), (double)v->started_ns / NS_PER_S);
 }
 
 static int count_leases(struct request *rq, uint64_t *ret)
@@ -182,18 +255,52 @@ static int add_vault(struct request *rq, struct report *r)
         e = barrier_info(rq->vault->barrier, &ring);
     if (e < 0)
         return e;
-    gauge(r, "barrier.estimated_encryptions", (double)ring.encryptions);
-    gauge(r, "expire.num_leases", (double)leases);
+    gauge(r, SERIES("barrier.estimated_encryptions"), (double)ring.encryptions);
+    gauge(r, SERIES("expire.num_leases"), (double)leases);
     return 0;
+}
+
+/* A node that is sealed cannot read the name, and its series must not change their labels then. */
+static void name_cluster(struct request *rq, struct report *r)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static char known[sizeof r->cluster];
+    const struct vault_conf *conf = &rq->vault->conf;
+    struct slice name, id;
+
+    if (conf->listeners && rq->peer && !rq->acl &&
+        conf->listeners[rq->peer->listener].redact_cluster_name)
+        return;
+    const bool is_read = seal_cluster(rq, &name, &id) == 0 && name.n;
+    pthread_mutex_lock(&lock);
+    if (is_read)
+        (void)snprintf(known, sizeof known, "%.*s", SLICE_ARG(name));
+    (void)snprintf(r->cluster, sizeof r->cluster, "%s", *known ? known : conf->cluster_name ?: "");
+    pthread_mutex_unlock(&lock);
+}
+
+static void count_locked(void *n, struct slice accessor, struct slice name)
+{
+    ++*(size_t *)n;
 }
 
 static void add_state(struct vault *v, bool sealed, struct report *r)
 {
-    gauge(r, "core.active", !sealed && cluster_is_active(v->cluster));
-    gauge(r, "core.in_flight_requests", (double)inflight_count());
-    gauge(r, "core.unsealed", !sealed);
+    static const char *const never[] = {
+        "core.performance_standby", "core.replication.dr.primary", "core.replication.dr.secondary",
+        "core.replication.performance.primary", "core.replication.performance.secondary"};
+    size_t locked = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(never); i++)
+        gauge(r, SERIES(never[i], IN_CLUSTER), 0);
+    if (v->lockout)
+        lockout_each(v->lockout, clock_wall_ns(v->clock), count_locked, &locked);
+    gauge(r, SERIES("core.locked_users"), (double)locked);
+    gauge(r, SERIES("core.active", IN_CLUSTER), !sealed && cluster_is_active(v->cluster));
+    gauge(r, SERIES("core.in_flight_requests", IN_CLUSTER), (double)inflight_count());
+    gauge(r, SERIES("core.unsealed", IN_CLUSTER), !sealed);
     if (seal_is_automatic(v->seal))
-        gauge(r, "seal.unreachable.time", (double)seal_unreachable_ms(v->seal));
+        gauge(r, SERIES("seal.unreachable.time"), (double)seal_unreachable_ms(v->seal));
 }
 
 static void add_certificate(struct vault *v, struct report *r)
@@ -202,9 +309,35 @@ static void add_certificate(struct vault *v, struct report *r)
 
     if (!expiry_s)
         return;
-    gauge(r, "certificate.expiry_timestamp_seconds", (double)expiry_s);
-    gauge(r, "certificate.start_timestamp_seconds",
+    gauge(r, SERIES("certificate.expiry_timestamp_seconds"), (double)expiry_s);
+    gauge(r, SERIES("certificate.start_timestamp_seconds"),
           (double)__atomic_load_n(&v->certificate_start_s, __ATOMIC_RELAXED));
+}
+
+static void add_members(struct report *r, const struct raft_report *report, uint64_t applied)
+{
+    const struct cluster_member *m = report->membership.members;
+    const struct member_report *state = report->members;
+    const size_t n = report->membership.n;
+
+    if (!n)
+        gauge(r, SERIES("autopilot.node.healthy", "node_id", report->self.name), 1);
+    for (size_t i = 0; i < n; i++)
+        gauge(r, SERIES("autopilot.node.healthy", "node_id", m[i].name), state[i].healthy);
+    for (size_t i = 0; i < n; i++)
+        if (m[i].id != report->self.id)
+            gauge(r, SERIES("raft_storage.follower.applied_index_delta", "peer_id", m[i].name),
+                  (double)(applied - MIN(applied, state[i].index)));
+    for (size_t i = 0; i < n; i++)
+        if (m[i].id != report->self.id)
+            gauge(r, SERIES("raft_storage.follower.last_heartbeat_ms", "peer_id", m[i].name),
+                  (double)state[i].silent_ns / NS_PER_MS);
+}
+
+static void raft_gauge(struct report *r, const struct raft_report *report, const char *name,
+                       uint64_t v)
+{
+    gauge(r, SERIES(name, IN_CLUSTER, "peer_id", report->self.name), (double)v);
 }
 
 /* Only the active node knows the health of the others. */
@@ -215,13 +348,19 @@ static void add_raft(struct vault *v, struct report *r)
 
     raft_node_report(raft_node_of(v), report);
     cluster_status(v->cluster, &status);
-    gauge(r, "raft.peers", (double)MAX(report->membership.n, (size_t)1));
-    gauge(r, "raft_storage.stats.commit_index", (double)status.committed_index);
-    gauge(r, "raft_storage.stats.applied_index", (double)status.applied_index);
+    gauge(r, SERIES("raft.peers"), (double)MAX(report->membership.n, (size_t)1));
+    raft_gauge(r, report, "raft_storage.stats.commit_index", status.committed_index);
+    raft_gauge(r, report, "raft_storage.stats.applied_index", status.applied_index);
+    raft_gauge(r, report, "raft_storage.stats.fsm_pending",
+               status.committed_index - MIN(status.committed_index, status.applied_index));
+    for (size_t i = 0; i < report->membership.n; i++)
+        if (report->membership.members[i].id == report->self.id)
+            raft_gauge(r, report, "raft_storage.stats.term", report->members[i].term);
     if (!status.active)
         return;
-    gauge(r, "autopilot.healthy", raft_report_is_healthy(report));
-    gauge(r, "autopilot.failure_tolerance", (double)raft_report_failure_tolerance(report));
+    add_members(r, report, status.applied_index);
+    gauge(r, SERIES("autopilot.healthy"), raft_report_is_healthy(report));
+    gauge(r, SERIES("autopilot.failure_tolerance"), (double)raft_report_failure_tolerance(report));
 }
 
 static void add_store(struct request *rq, struct report *r)
@@ -229,11 +368,11 @@ static void add_store(struct request *rq, struct report *r)
     struct store_stats s;
 
     store_stats(rq->vault->store, &s);
-    gauge(r, "store.bytes", (double)s.bytes);
-    gauge(r, "store.keys", (double)s.keys);
-    counter(r, "store.batches", s.batches);
-    counter(r, "store.commits", s.commits);
-    counter(r, "store.conflicts", s.conflicts);
+    gauge(r, SERIES("store.bytes"), (double)s.bytes);
+    gauge(r, SERIES("store.keys"), (double)s.keys);
+    counter(r, SERIES("store.batches"), s.batches);
+    counter(r, SERIES("store.commits"), s.commits);
+    counter(r, SERIES("store.conflicts"), s.conflicts);
 }
 
 /* A record that the engine cannot read must not cost the server all its other metrics. */
@@ -243,8 +382,33 @@ static void add_terraform(struct request *rq, struct report *r)
 
     if (tfstate_count(rq, &counts) < 0 || !counts.mounts)
         return;
-    gauge(r, "terraform.locks", (double)counts.locks);
-    gauge(r, "terraform.held_plans", (double)counts.held_plans);
+    gauge(r, SERIES("terraform.locks"), (double)counts.locks);
+    gauge(r, SERIES("terraform.held_plans"), (double)counts.held_plans);
+}
+
+static void add_responses(struct report *r)
+{
+    for (int status = 100; status < METRIC_STATUSES; status++) {
+        const uint64_t n = metric_responses_read(status);
+        char code[16], type[] = "0xx";
+        if (!n)
+            continue;
+        (void)snprintf(code, sizeof code, "%d", status);
+        type[0] = code[0];
+        counter(r, SERIES("core.response_status_code", "code", code, "type", type), n);
+    }
+}
+
+/* They name mounts and policies, which a sealed node does not reveal. */
+static void add_series(struct vault *v, struct report *r)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    uint64_t dropped = series_each(&metric_counters, now_ns, add_event, r);
+
+    dropped += series_each(&metric_mount_timers, now_ns, add_event, r);
+    if (cluster_is_active(v->cluster))
+        dropped += series_each(usage_gauges(), now_ns, add_usage, r);
+    gauge(r, SERIES("metrics.dropped"), (double)dropped);
 }
 
 static int add_all(struct request *rq, struct report *r)
@@ -254,19 +418,25 @@ static int add_all(struct request *rq, struct report *r)
 
     if (e < 0)
         return e;
+    name_cluster(rq, r);
     add_state(rq->vault, sealed, r);
     add_certificate(rq->vault, r);
     add_memory(r);
+    if (r->as_text)
+        add_process(rq->vault, r);
+    add_responses(r);
+    if (!sealed)
+        add_series(rq->vault, r);
     add_store(rq, r);
     if (!sealed)
         add_terraform(rq, r);
     if (!sealed && raft_node_of(rq->vault))
         add_raft(rq->vault, r);
     for (int i = 0; i < METRIC_COUNTS; i++)
-        counter(r, metric_count_name(i), metric_count_read(i));
+        counter(r, SERIES(metric_count_name(i)), metric_count_read(i));
     for (int i = 0; i < METRIC_TIMES; i++) {
-        struct metric_sample s = metric_time_read(i);
-        sample(r, metric_time_name(i), &s);
+        struct summary s = metric_time_read(i);
+        sample(r, SERIES(metric_time_name(i)), &s);
     }
     return 0;
 }
@@ -293,6 +463,15 @@ static void answer_json(struct request *rq, struct report *r)
     json_set_cstr(out(rq), "Samples", r->samples);
 }
 
+/* Prometheus sends this header, so scrape configurations often lack the parameter. */
+static bool accepts_prometheus(const struct request *rq)
+{
+    const struct slice accept = rq->http ? http_header_get(rq->http, "Accept") : SLICE_EMPTY;
+
+    return slice_starts(accept, SLICE_LIT("application/openmetrics-text")) ||
+           slice_starts(accept, SLICE_LIT("prometheus/telemetry"));
+}
+
 static int read_metrics(struct request *rq)
 {
     struct slice format = req_str(rq, "format");
@@ -300,7 +479,8 @@ static int read_metrics(struct request *rq)
                        .gauges = json_arr(rq->arena),
                        .counters = json_arr(rq->arena),
                        .samples = json_arr(rq->arena),
-                       .as_text = slice_eq_str(format, "prometheus"),
+                       .as_text =
+                           format.n ? slice_eq_str(format, "prometheus") : accepts_prometheus(rq),
                        .age_s = 1};
 
     if (format.n && !r.as_text)

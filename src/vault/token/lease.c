@@ -65,6 +65,32 @@ static void show(struct request *rq, const struct lease *l, int64_t ttl_s)
     rq->resp.renewable = l->renewable;
 }
 
+struct creation {
+    const char *engine, *mount, *ttl;
+};
+
+static void count_creation(void *ctx)
+{
+    const struct creation *c = ctx;
+
+    series_add(&metric_counters,
+               SERIES("secret.lease.creation", IN_ROOT, "creation_ttl", c->ttl, "mount_point",
+                      c->mount, "secret_engine", c->engine),
+               1);
+}
+
+static void count_when_done(struct request *rq, int64_t ttl_s)
+{
+    const struct mount *m = rq->mount;
+    const char *path = m && m->engine ? arena_dup(rq->arena, m->path.p, m->path.n) : NULL;
+    struct creation *c = path ? arena_alloc(rq->arena, sizeof *c) : NULL;
+
+    if (!c)
+        return;
+    *c = (struct creation){m->engine->type, path, metric_ttl_label(ttl_s)};
+    request_on_done(rq, count_creation, c);
+}
+
 int lease_register(struct request *rq)
 {
     METRIC_TIMED(TIME_LEASE_REGISTER);
@@ -95,6 +121,7 @@ int lease_register(struct request *rq)
     if (l.id.n > LEASE_ID_MAX)
         return req_fail(rq, 400, "path is too long for a lease");
     show(rq, &l, ttl.ttl_s);
+    count_when_done(rq, ttl.ttl_s);
     return l.id.n ? lease_save(rq, &l, NULL) : -ENOMEM;
 }
 
@@ -116,6 +143,7 @@ static struct lease of_token(struct request *rq, const struct token *t)
 
 int lease_register_token(struct request *rq, const struct token *t)
 {
+    METRIC_TIMED(TIME_LEASE_REGISTER_TOKEN);
     struct lease l = of_token(rq, t);
 
     if (!t->expires_ns || t->batch)
@@ -223,6 +251,7 @@ static int renew_secret(struct request *rq, const struct lease *l, int64_t incre
 
 int lease_renew(struct request *rq, struct slice id, int64_t increment_s)
 {
+    METRIC_TIMED(TIME_LEASE_RENEW);
     struct lease *l;
     int r = lease_get(rq, id, &l);
 
@@ -289,6 +318,7 @@ static int64_t last_ttl(const struct token *t)
 
 int lease_renew_token(struct request *rq, const struct token *t, int64_t increment_s)
 {
+    METRIC_TIMED(TIME_LEASE_RENEW_TOKEN);
     struct auth *auth;
     struct lease *l;
     struct token now;

@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "vault/core/vault.h"
+#include "vault/store/metrics.h"
 #include "vault/store/reserve.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
@@ -98,6 +99,11 @@ struct attempt {
     struct err e;
 };
 
+static void count_expiration(void *unused)
+{
+    series_add(&metric_counters, SERIES("expire.lease_expiration", IN_ROOT), 1);
+}
+
 static int end_one(struct request *rq, void *ctx)
 {
     struct attempt *a = ctx;
@@ -110,6 +116,7 @@ static int end_one(struct request *rq, void *ctx)
     /* Renewed in the meantime. */
     if (r == 0 && (l->irrevocable || l->due_ns > a->began_ns))
         return 0;
+    request_on_done(rq, count_expiration, NULL);
     return r < 0 ? r : lease_end(rq, l, false, &a->e);
 }
 
@@ -133,6 +140,7 @@ static bool do_task(struct lease_manager *m, const struct task *t)
         return true;
     if (r == ERR_NOT_LEADER) /* That does not count against the lease's attempts. */
         return false;
+    series_add(&metric_counters, SERIES("expire.lease_expiration.error", IN_ROOT), 1);
     if (!a.e.msg[0])
         err_set(&a.e, r, "revoke");
     /* The id's last segment is no secret, the engine's reason is kept with the lease only: it may
@@ -266,6 +274,7 @@ static int take_due(struct request *rq, struct round *round, struct slice id)
         return 0;
     if (l->of_token) {
         round->ended++;
+        request_on_done(rq, count_expiration, NULL);
         return lease_end(rq, l, false, &e);
     }
     hand_out(round->m, id);

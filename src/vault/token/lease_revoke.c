@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "vault/core/vault.h"
+#include "vault/store/metrics.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_record.h"
 #include "vault/token/token_store.h"
@@ -54,6 +55,7 @@ static int end_secret(struct request *rq, const struct lease *l, struct err *e)
 
 int lease_end(struct request *rq, const struct lease *l, bool force, struct err *e)
 {
+    METRIC_TIMED(TIME_LEASE_REVOKE);
     if (l->of_token)
         return end_token(rq, l);
     int r = end_secret(rq, l, e);

@@ -4,6 +4,7 @@
 #include "net/ip.h"
 #include "vault/core/vault.h"
 #include "vault/identity/identity.h"
+#include "vault/store/metrics.h"
 #include "vault/token/lease.h"
 #include "vault/core/names.h"
 #include "vault/token/token_imported.h"
@@ -12,6 +13,7 @@
 
 int token_lookup(struct request *rq, struct slice id, const struct token **ret)
 {
+    METRIC_TIMED(TIME_TOKEN_LOOKUP);
     struct slice hash;
 
     *ret = NULL;

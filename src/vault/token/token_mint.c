@@ -1,7 +1,8 @@
 /* token_mint: the moment a token comes to be: its id, its accessor, its place. */
 #include "vault/core/ident.h"
+#include "vault/core/mount.h"
 #include "vault/store/metrics.h"
-#include "vault/token/lease.h"
+#include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
 
 static int check_custom(struct request *rq, struct slice id)
@@ -44,9 +45,42 @@ static int claim_id(struct request *rq, struct slice id, struct slice *ret_hash)
     return r == -ENOENT ? 0 : r;
 }
 
+struct creation {
+    const char *method, *mount, *ttl;
+    bool batch, root;
+};
+
+static void count_creation(void *ctx)
+{
+    const struct creation *c = ctx;
+
+    if (c->root)
+        metric_add(COUNT_ROOT_TOKEN);
+    if (c->method && c->mount)
+        series_add(&metric_counters,
+                   SERIES("token.creation", IN_ROOT, "auth_method", c->method, "creation_ttl",
+                          c->ttl, "mount_point", c->mount, "token_type",
+                          c->batch ? "batch" : "service"),
+                   1);
+}
+
+/* An attempt that meets a conflict has made no token. */
+static void count_when_done(struct request *rq, const struct token *t)
+{
+    const struct mount *m = rq->mount ? lease_mount(rq, t->mount_path) : NULL;
+    struct creation *c = arena_alloc(rq->arena, sizeof *c);
+
+    if (!c)
+        return;
+    *c = (struct creation){m && m->engine ? m->engine->type : NULL,
+                           arena_dup(rq->arena, t->mount_path.p, t->mount_path.n),
+                           metric_ttl_label(t->ttl_s), t->batch, token_is_root(t)};
+    request_on_done(rq, count_creation, c);
+}
+
 int token_mint(struct request *rq, struct token *t, struct slice custom_id, struct slice *ret_id)
 {
-    METRIC_TIMED(TIME_TOKEN_CREATE);
+    struct metric_timer timer = metric_timer_begin(TIME_TOKEN_CREATE);
 
     t->created_ns = rq->now_ns;
     t->expires_ns = token_time_after(rq->now_ns, t->ttl_s);
@@ -54,6 +88,7 @@ int token_mint(struct request *rq, struct token *t, struct slice custom_id, stru
         return req_fail(rq, 400,
                         "a token can have at most %d ancestors; log in again, or create an orphan",
                         TOKEN_ANCESTORS_MAX);
+    count_when_done(rq, t);
     if (t->batch)
         return token_batch_seal(rq, t, ret_id);
     int r = choose_id(rq, t, custom_id, ret_id);
@@ -67,6 +102,7 @@ int token_mint(struct request *rq, struct token *t, struct slice custom_id, stru
     r = token_save(rq, t);
     if (r == 0)
         r = token_index(rq, t);
+    metric_timer_end(&timer); /* A common alert fires if this count exceeds that of token.store. */
     return r < 0 ? r : lease_register_token(rq, t);
 }
 

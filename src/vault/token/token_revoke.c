@@ -8,6 +8,7 @@
  * nothing. Whoever is marked dead (num_uses below zero) is refused from that commit on.
  */
 #include "base/log.h"
+#include "vault/store/metrics.h"
 #include "vault/token/lease.h"
 #include "vault/token/token_store.h"
 
@@ -147,5 +148,6 @@ int token_revoke_hash(struct request *rq, struct slice id_hash)
 
 int token_revoke(struct request *rq, const struct token *t)
 {
+    METRIC_TIMED(TIME_TOKEN_REVOKE);
     return t->batch ? 0 : token_revoke_hash(rq, t->id_hash);
 }

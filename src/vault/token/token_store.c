@@ -3,6 +3,7 @@
 #include "base/hex.h"
 #include "crypto/digest.h"
 #include "vault/core/ident.h"
+#include "vault/store/metrics.h"
 #include "vault/token/token_record.h"
 
 #define SALT_BYTES 32
@@ -165,6 +166,7 @@ int token_load(struct request *rq, struct slice id_hash, const struct token **re
 
 int token_save(struct request *rq, const struct token *t)
 {
+    METRIC_TIMED(TIME_TOKEN_STORE);
     struct view v = token_view(rq);
     struct slice text = token_record_encode(rq->arena, t);
 
