@@ -25,6 +25,8 @@ static void elements_come_in_order_and_unescaped(void **state)
     assert_string_equal(aws_xml_next(&a, &xml, "A"), "1&lt;\"");
     assert_string_equal(aws_xml_next(&a, &xml, "A"), "2");
     assert_string_equal(aws_xml_next(&a, &xml, "A"), "");
+    xml = slice_str("<PolicyDocument>%7B%20%7D</PolicyDocument>");
+    assert_true(slice_eq_str(aws_xml_policy(&a, xml), "{ }"));
 }
 
 static void an_error_keeps_only_its_first_line(void **state)

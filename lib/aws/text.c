@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "http-client/aws_sign.h"
+#include "wire/http/http.h"
 
 #define BLANKS      " \t\r\n"
 #define LETTERS     "abcdefghijklmnopqrstuvwxyz"
@@ -18,14 +19,14 @@ const char *aws_fmt(struct arena *a, const char *fmt, ...)
     return text.p ? (const char *)text.p : "";
 }
 
-static const char *copy(struct arena *a, struct slice text)
+const char *aws_copy(struct arena *a, struct slice text)
 {
     return (text.n ? arena_dup(a, text.p, text.n) : NULL) ?: "";
 }
 
 const char *aws_member(struct arena *a, const struct json *object, const char *name)
 {
-    return copy(a, json_get_str(object, name));
+    return aws_copy(a, json_get_str(object, name));
 }
 
 /* Moves *text behind the first mark in it, and returns what was before. Without one, p is NULL. */
@@ -89,13 +90,22 @@ const char *aws_xml_text(struct arena *a, struct slice xml, const char *name)
     return aws_xml_next(a, &xml, name);
 }
 
+struct slice aws_xml_policy(struct arena *a, struct slice xml)
+{
+    cleanup_buf struct buf policy = {.max = SIZE_MAX};
+    const int r =
+        http_percent_decode(slice_str(aws_xml_text(a, xml, "PolicyDocument")), true, &policy);
+
+    return slice_str(r < 0 ? "" : aws_copy(a, buf_slice(&policy)));
+}
+
 static const char *first_line(struct arena *a, const char *text)
 {
     size_t n = 0;
 
     while (n < MESSAGE_MAX && text[n] >= ' ' && text[n] <= '~')
         n++;
-    return copy(a, slice_of(text, n));
+    return aws_copy(a, slice_of(text, n));
 }
 
 const char *aws_error_code(struct arena *a, struct slice body, const char **ret_message)
@@ -128,8 +138,9 @@ const char *aws_profile_value(struct arena *a, struct slice file, const char *pr
         line = slice_trim(line, BLANKS);
         if (slice_starts(line, SLICE_LIT("[")))
             inside = slice_eq_str(slice_trim(take_until(&line, "]"), "[ "), profile);
-        else if (inside && !strcasecmp(copy(a, slice_trim(take_until(&line, "="), BLANKS)), name))
-            return copy(a, slice_trim(line, BLANKS "\""));
+        else if (inside &&
+                 !strcasecmp(aws_copy(a, slice_trim(take_until(&line, "="), BLANKS)), name))
+            return aws_copy(a, slice_trim(line, BLANKS "\""));
     }
     return "";
 }

@@ -11,6 +11,8 @@
 
 /* Formats a string. */
 const char *aws_fmt(struct arena *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* Copies bytes into a string. */
+const char *aws_copy(struct arena *a, struct slice text);
 /* Returns a string member of an object. */
 const char *aws_member(struct arena *a, const struct json *object, const char *name);
 
@@ -21,6 +23,8 @@ bool aws_xml_is(struct slice xml, const char *name);
 const char *aws_xml_next(struct arena *a, struct slice *xml, const char *name);
 /* The same, for the first such element. */
 const char *aws_xml_text(struct arena *a, struct slice xml, const char *name);
+/* Returns the element PolicyDocument, which IAM percent-encodes. */
+struct slice aws_xml_policy(struct arena *a, struct slice xml);
 
 /* Returns the code of an error response in XML or JSON, such as NoSuchEntity. *ret_message is the
  * first line of its message, since further lines may repeat the request with its session token. */

@@ -50,6 +50,7 @@ ANYONE = {
     "auth/approle/": {"login"},
     "auth/userpass/": {"login/@username"},
     "auth/app-id/": {"login", "login/*app_id"},
+    "auth/aws/": {"login"},
     "auth/cert/": {"login"},
     "auth/github/": {"login"},
     "auth/jwt/": {"login", "oidc/auth_url", "oidc/callback"},
@@ -81,8 +82,8 @@ CONDITIONAL = {"sys/metrics", "sys/raw/?", "sys/raw/*path", "sys/internal/inspec
 MOUNTS = {"kv1": {"type": "kv"}, "kv2": {"type": "kv-v2"}, "transit": {"type": "transit"},
           "totp": {"type": "totp"}, "database": {"type": "database"},
           "postgresql": {"type": "postgresql"}, "pki": {"type": "pki"}, "ssh": {"type": "ssh"},
-          "terraform": {"type": "terraform-state"}}
-METHODS = ["approle", "userpass", "app-id", "cert", "github", "jwt", "kubernetes", "ldap"]
+          "terraform": {"type": "terraform-state"}, "aws": {"type": "aws"}}
+METHODS = ["approle", "userpass", "app-id", "cert", "github", "jwt", "kubernetes", "ldap", "aws"]
 
 ENDS = {"auth/token/revoke-self", "sys/seal"}  # of the token, of the answers
 CALLS = sorted({(m, p, r) for r in ROUTES for m, p in r.calls()}, key=lambda x: x[:2])

@@ -9,4 +9,5 @@ endforeach
 foreach name : ['cert', 'jwt_checks', 'oidc_state', 'service_account']
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
+subdir('aws')
 subdir('ldap')

@@ -79,6 +79,41 @@ static const struct parameter ldap[] = {
     {NULL},
 };
 
+#define BY_KEY "use an access key, or the credentials in the server's environment"
+#define NO_EC2 "log in by iam, and use bound_iam_principal_arn"
+
+/* The engine and the auth method have the same type. */
+static const struct parameter aws[] = {
+    {"rotation_period", ROOT_BY_HAND},
+    {"rotation_policy", ROOT_BY_HAND},
+    {"rotation_schedule", ROOT_BY_HAND},
+    {"rotation_window", ROOT_BY_HAND},
+    {"role_arn", BY_KEY, .route = "config/root"},
+    {"role_arn", BY_KEY, .route = "config/client"},
+    {"identity_token_audience", BY_KEY},
+    {"sts_fallback_endpoints", "only sts_endpoint is asked"},
+    {"sts_fallback_regions", "only sts_region is asked"},
+    {"assume_role_arn", "use a mount for each account"},
+    {"arn", "use policy_arns or role_arns"},
+    {"policy", "use policy_document"},
+    {"allow_instance_migration", NO_EC2},
+    {"bound_account_id", NO_EC2},
+    {"bound_ami_id", NO_EC2},
+    {"bound_ec2_instance_id", NO_EC2},
+    {"bound_iam_instance_profile_arn", NO_EC2},
+    {"bound_iam_role_arn", NO_EC2},
+    {"bound_region", NO_EC2},
+    {"bound_subnet_id", NO_EC2},
+    {"bound_vpc_id", NO_EC2},
+    {"disallow_reauthentication", NO_EC2},
+    {"inferred_aws_region", NO_EC2},
+    {"inferred_entity_type", NO_EC2},
+    {"role_tag", NO_EC2},
+    {"identity", NO_EC2},
+    {"pkcs7", NO_EC2},
+    {NULL},
+};
+
 static const struct parameter sys[] = {
     {"identity_token_key", "engines and auth methods get no identity tokens", .within = "config"},
     {"delegated_auth_accessors", "no engine delegates logins", .within = "config"},
@@ -100,7 +135,7 @@ static const struct {
 } by_engine[] = {{"cert", cert},         {"jwt", jwt},    {"oidc", jwt},
                  {"identity", identity}, {"pki", pki},    {"transit", transit},
                  {"database", database}, {"system", sys}, {"ssh", ssh},
-                 {"ldap", ldap}};
+                 {"ldap", ldap},         {"aws", aws}};
 
 /* The command line sends every value as a string: "false", "0s". */
 static bool is_default(const struct parameter *p, const struct json *v)

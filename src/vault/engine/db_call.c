@@ -140,7 +140,7 @@ static int prompt(struct db_link *l, const char *text, struct err *e)
 }
 
 /* Another node may have led since the request has read the store, even if this one leads again. */
-static bool still_leads(const struct request *rq)
+bool db_still_leads(const struct request *rq)
 {
     struct vault *v = rq->vault;
 
@@ -153,7 +153,7 @@ static bool still_leads(const struct request *rq)
  * connection or the last statement can take longer than the lock lasts, so this is asked last. */
 static int change(struct db_link *l, struct call *c, struct slice sql, struct err *e)
 {
-    if (!still_leads(c->rq))
+    if (!db_still_leads(c->rq))
         return err_say(e, ERR_NOT_LEADER, "this node is no longer active");
     cleanup_free char *text = xasprintf("%.*s", SLICE_ARG(sql));
     struct db_query q = {text, .secret = c->script->secret, .limit_ms = DB_PATIENCE_MS};

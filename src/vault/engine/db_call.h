@@ -40,4 +40,7 @@ int db_ask(struct request *rq, const struct db_server *s, struct db_query *q, st
  * so none is used. The result does not depend on who leads. */
 int db_login(struct request *rq, const struct db_server *s, struct err *e);
 
+/* Returns whether this node has been the active one ever since the request read the store. */
+bool db_still_leads(const struct request *rq);
+
 #endif

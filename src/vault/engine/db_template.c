@@ -18,8 +18,11 @@ static int render(struct slice text, struct db_who who, struct buf *out, struct 
     static const struct template_func *const tables[] = {db_template_funcs, NULL};
     static const char *const names[] = {"DisplayName", "RoleName", NULL};
     static const struct value_type type = {"dbplugin.UsernameMetadata", names};
-    const struct value fields[] = {value_str(who.display), value_str(who.role)};
-    const struct value_struct data = {&type, fields};
+    static const char *const aws_names[] = {"DisplayName", "PolicyName", "Type", NULL};
+    static const struct value_type aws_type = {"aws.UsernameMetadata", aws_names};
+    const struct value fields[] = {value_str(who.display), value_str(who.role),
+                                   value_str(slice_str(who.aws_type))};
+    const struct value_struct data = {who.aws_type ? &aws_type : &type, fields};
     struct template *t;
     struct arena scratch;
     int r =

@@ -20,6 +20,7 @@ struct db_who {
     struct slice display, role; /* {{.DisplayName}}, {{.RoleName}} */
     uint64_t now_ns;            /* since 1970 */
     size_t name_max;            /* In bytes. 0 means DB_NAME_MAX. */
+    const char *aws_type;       /* If it is set, it is {{.Type}}, and role is {{.PolicyName}}. */
 };
 
 /* Makes a user's name in the arena. The name is cut to name_max as the database would cut it,

@@ -8,6 +8,7 @@ endforeach
 foreach name : ['cron', 'db_statements', 'db_template', 'db_text', 'kv_patch']
   vault_fuzz += [[name, files('fuzz_' + name + '.c')]]
 endforeach
+subdir('aws')
 subdir('mysql')
 subdir('pki')
 subdir('ssh')

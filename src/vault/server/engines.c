@@ -3,6 +3,7 @@
 
 #include "vault/auth/app_id.h"
 #include "vault/auth/approle.h"
+#include "vault/auth/aws/iam.h"
 #include "vault/auth/cert.h"
 #include "vault/auth/github.h"
 #include "vault/auth/jwt.h"
@@ -40,26 +41,9 @@ const struct engine *engine_find(const char *type, bool auth, int version)
     return NULL;
 }
 
-const struct engine *const engines[] = {&sys_engine,
-                                        &cubbyhole_engine,
-                                        &identity_engine,
-                                        &token_engine,
-                                        &kv1_engine,
-                                        &kv2_engine,
-                                        &transit_engine,
-                                        &totp_engine,
-                                        &database_engine,
-                                        &pki_engine,
-                                        &postgresql_engine,
-                                        &app_id_engine,
-                                        &approle_engine,
-                                        &userpass_engine,
-                                        &cert_engine,
-                                        &github_engine,
-                                        &jwt_engine,
-                                        &oidc_engine,
-                                        &kubernetes_engine,
-                                        &ssh_engine,
-                                        &ldap_engine,
-                                        &tfstate_engine,
-                                        NULL};
+const struct engine *const engines[] = {
+    &sys_engine,        &cubbyhole_engine, &identity_engine, &token_engine,      &kv1_engine,
+    &kv2_engine,        &transit_engine,   &totp_engine,     &database_engine,   &pki_engine,
+    &postgresql_engine, &app_id_engine,    &approle_engine,  &userpass_engine,   &cert_engine,
+    &github_engine,     &jwt_engine,       &oidc_engine,     &kubernetes_engine, &ssh_engine,
+    &ldap_engine,       &tfstate_engine,   &aws_engine,      &aws_auth_engine,   NULL};

@@ -61,6 +61,7 @@ static const struct way {
     {"at-pki0/roles/:name", "at-pki0/roles/b", "{\"allow_any_name\":true,\"key_type\":\"ec\",",
      "at-pki0/issue/b", "{\"common_name\":\"a.b\",\"not_after\":\"2035-01-01T00:00:00Z\"}"},
     /* The same fields and functions as users of userpass (auth/params.h); a login takes more. */
+    {"auth/at-aws0/role/:role"},
     {"auth/at-cert0/certs/:name"},
     {"auth/at-github0/config"},
     {"auth/at-ldap0/config"},
