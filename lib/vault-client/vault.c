@@ -1,5 +1,6 @@
 #include "vault-client/vault.h"
 
+#include "aws/login.h"
 #include "base/clock.h"
 #include "base/percent.h"
 #include "http-client/http.h"
@@ -146,6 +147,7 @@ static const struct method methods[] = {
      "kubernetes",
      {{"role", OPTION("role-id", role_id)}, {"jwt", OPTION("jwt", jwt), true}}},
     {"jwt", "jwt", {{"role", OPTION("role-id", role_id), true}, {"jwt", OPTION("jwt", jwt)}}},
+    {"aws", "aws", {{"role", OPTION("role-id", role_id), true}}},
     {"cert", "cert", {{"name", OPTION("role-id", role_id), true}}},
 };
 
@@ -197,6 +199,21 @@ struct slice vault_token(const struct vault *v)
     return v->header ? slice_str(v->header + strlen(VAULT_TOKEN_HEADER)) : SLICE_EMPTY;
 }
 
+/* Finding the credentials may take requests of its own. */
+static int add_signature(const struct vault *v, const struct vault_conf *c, struct arena *a,
+                         struct json *body, struct err *e)
+{
+    cleanup_aws_client struct aws_client client = {a, .gives_up = v->conf.gives_up,
+                                                   .ctx = v->conf.ctx};
+
+    if (v->conf.on_wait)
+        v->conf.on_wait(v->conf.ctx, true);
+    const int r = aws_login_sign(&client, c->aws ?: &(struct aws_login){0}, body, e);
+    if (v->conf.on_wait)
+        v->conf.on_wait(v->conf.ctx, false);
+    return r;
+}
+
 static int log_in_by(struct vault *v, const struct vault_conf *c, struct arena *a,
                      int64_t *ret_lease_s, struct err *e)
 {
@@ -204,6 +221,8 @@ static int log_in_by(struct vault *v, const struct vault_conf *c, struct arena *
     struct json *body = json_obj(a), *answer;
     int r = make_body(c, m, a, body, e);
 
+    if (r == 0 && strcmp(m->type, "aws") == 0)
+        r = add_signature(v, c, a, body, e);
     if (r < 0)
         return r;
     cleanup_free char *typed =
@@ -227,7 +246,7 @@ int vault_check_method(const char *type, struct err *e)
         return 0;
     return err_set(e, ERR_CONFIG,
                    "auth type '%s': expected token, app-role, userpass, github, kubernetes, jwt, "
-                   "cert, ldap or app-id",
+                   "aws, cert, ldap or app-id",
                    type);
 }
 

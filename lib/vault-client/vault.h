@@ -14,12 +14,13 @@ struct vault_conf {
     const char *name_space, *user_agent;
     const char *ca_cert, *ca_path, *ca_bytes, *client_cert, *client_key, *server_name;
     bool insecure;
-    /* How to log in: token, app-role, userpass, github, kubernetes, jwt, cert, ldap, app-id; at
-     * mount if set. */
+    /* How to log in: token, app-role, userpass, github, kubernetes, jwt, cert, ldap, app-id,
+     * aws; at mount if set. */
     const char *type, *mount;
     const char *token, *username, *password, *role_id, *secret_id, *app_id, *user_id;
     const char *jwt; /* of jwt; of kubernetes in place of the pod's own */
     /* Each may be NULL. */
+    const struct aws_login *aws;            /* It is declared in aws/login.h. */
     void (*on_wait)(void *ctx, bool begin); /* around each request */
     bool (*gives_up)(void *ctx);            /* once it says so, requests fail within a second */
     void *ctx;

@@ -50,7 +50,7 @@ static const struct json *unlabel(const struct json *v, struct slice *ret_type)
 
 static int read_method(struct reader *r, const struct json *v)
 {
-    static const char *const types[] = {"approle",    "cert", "jwt",
+    static const char *const types[] = {"approle",    "aws",  "cert",      "jwt",
                                         "kubernetes", "ldap", "token_file"};
     struct slice type;
     const struct json *block = unlabel(v, &type);
@@ -64,10 +64,18 @@ static int read_method(struct reader *r, const struct json *v)
             r->c->remove_password = slice_eq_str(type, "ldap");
             return read_block(r, METHOD, block);
         }
-    return err_say(
-        r->e, ERR_CONFIG,
-        "line %u: method: expected the type approle, cert, jwt, kubernetes, ldap or token_file",
-        v->line);
+    return err_say(r->e, ERR_CONFIG,
+                   "line %u: method: expected the type approle, aws, cert, jwt, kubernetes, ldap "
+                   "or token_file",
+                   v->line);
+}
+
+static int read_aws_type(struct reader *r, const struct json *v)
+{
+    if (strcmp(r->c->auth_method, "aws") == 0)
+        return slice_eq_str(v->text, "iam") ? 0 : conf_wrong(v, "iam", r->e);
+    log_printf(LOG_WARN, "line %u: only the method aws has config.type; it is ignored", v->line);
+    return 0;
 }
 
 static int read_mount(struct reader *r, const struct json *v)
@@ -275,6 +283,13 @@ static const struct setting {
     {METHOD "config.remove_password_after_reading", "vault-remove-password-file"},
     {METHOD "config.remove_password_follows_symlinks", .read = read_follows},
     {METHOD "config.password_read_period", .idle = "the file is read at each login"},
+    {METHOD "config.type", .read = read_aws_type},
+    {METHOD "config.region", "vault-aws-region"},
+    {METHOD "config.header_value", "vault-aws-header-value"},
+    {METHOD "config.access_key", "vault-aws-access-key"},
+    {METHOD "config.secret_key", "vault-aws-secret-key"},
+    {METHOD "config.session_token", "vault-aws-session-token"},
+    {METHOD "config.credential_poll_interval", .idle = "credentials are found at each login"},
     {METHOD "config.name", "vault-role-id"},
     {METHOD "config.ca_cert", "vault-ssl-ca-cert"},
     {METHOD "config.client_cert", "vault-ssl-cert"},

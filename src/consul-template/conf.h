@@ -82,6 +82,7 @@ struct conf {
     char *ca_cert, *ca_path, *ca_bytes, *user_agent, *cert, *key, *server_name;
     char *auth_method, *auth_mount, *role_id, *secret_id, *username, *password;
     char *role_id_file, *secret_id_file, *wrapping_path, *jwt, *jwt_file, *password_file;
+    char *aws_region, *aws_server_id, *aws_key_id, *aws_secret, *aws_token;
     bool remove_secret_id, remove_jwt, remove_password, remove_follows_symlinks;
     bool reauth; /* New content in jwt_file or password_file leads to a new login. */
     bool vault_verify, vault_renew, vault_unwrap, vault_retry;

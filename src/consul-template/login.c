@@ -1,5 +1,6 @@
 #include "consul-template/login.h"
 
+#include "aws/login.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/rng.h"
@@ -61,6 +62,9 @@ static void write_settings(const struct conf *c, struct buf *out)
                                  c->jwt,
                                  c->jwt_file,
                                  c->password_file,
+                                 c->aws_region,
+                                 c->aws_server_id,
+                                 c->aws_key_id,
                                  c->vault_added.cert ?: c->cert,
                                  c->vault_added.key ?: c->key,
                                  c->vault_unwrap ? "unwrap" : "",
@@ -263,6 +267,8 @@ static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
         r = read_login_file(c, c->password_file, c->remove_password, &l->password, e);
     if (r < 0)
         return r;
+    const struct aws_login aws = {
+        {c->aws_key_id, c->aws_secret, c->aws_token}, c->aws_region, c->aws_server_id};
     const struct vault_conf how = {
         .type = c->auth_method,
         .mount = c->auth_mount,
@@ -272,6 +278,7 @@ static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
         .role_id = buf_cstr(&l->role_id),
         .secret_id = buf_cstr(&l->secret_id),
         .jwt = buf_cstr(&l->jwt),
+        .aws = &aws,
     };
     r = vault_log_in(l->vault, &how, ret_lease_s, e);
     if (r == 0)

@@ -1,5 +1,6 @@
 #include "vault/cli/login.h"
 
+#include "aws/login.h"
 #include "vault/cli/gotext.h"
 #include "vault/cli/kvargs.h"
 #include "vault/cli/login_mfa.h"
@@ -23,6 +24,7 @@ static const struct method {
     {"okta", true, "password", "Password (will be hidden): ", NULL},
     {"github", false, "token",
      "GitHub Personal Access Token (will be hidden): ", "VAULT_AUTH_GITHUB_TOKEN"},
+    {"aws", false, NULL, NULL, NULL},
     {"cert", false, NULL, NULL, NULL},
     {"approle", false, "secret_id", "Secret ID (will be hidden): ", NULL},
     {"app-id", false, "user_id", "User ID (will be hidden): ", NULL},
@@ -143,6 +145,26 @@ static int by_method(struct cli *c, const struct method *m, const char *mount, s
     return r < 0 ? api_fail(c, r, "Error authenticating") : 0;
 }
 
+/* Replaces the words with the fields of a login, so that no secret key goes to the server. */
+static int sign_for_aws(struct cli *c, struct json **config)
+{
+    struct arena *a = &c->a;
+    const struct json *words = *config;
+    const struct aws_login how = {{aws_member(a, words, "aws_access_key_id"),
+                                   aws_member(a, words, "aws_secret_access_key"),
+                                   aws_member(a, words, "aws_security_token")},
+                                  aws_member(a, words, "region"),
+                                  aws_member(a, words, "header_value")};
+    cleanup_aws_client struct aws_client client = {a, .retries = AWS_RETRIES};
+    struct err e = {0};
+
+    *config = json_obj(a);
+    json_set_cstr(*config, "role", json_cstr(a, aws_member(a, words, "role")));
+    if (aws_login_sign(&client, &how, *config, &e) < 0)
+        return cli_fail(c, 2, "Error authenticating: %s", e.msg);
+    return 0;
+}
+
 /* The answer inside a wrapping token. */
 static int take_out(struct cli *c, struct api_secret **s)
 {
@@ -216,7 +238,7 @@ int login(struct cli *c, const char *method, const char *mount, int argc, char *
     struct slice given = json_get_str(config, "mount");
     mount = given.n ? cli_str(c, given) : mount && *mount ? mount : method;
     json_remove(config, SLICE_LIT("mount"));
-    r = complete(c, m, config);
+    r = strcmp(method, "aws") == 0 ? sign_for_aws(c, &config) : complete(c, m, config);
     if (r)
         return r;
     if (strcmp(method, "oidc") == 0)
