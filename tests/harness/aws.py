@@ -18,6 +18,7 @@ import pytest
 from harness.ports import free_ports
 from harness.wait import until
 
+START_TIMEOUT_S = 300  # moto imports for seconds, and the machine may be busy.
 ACCOUNT = "123456789012"
 ALLOW_ALL = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "*", "Resource": "*"}]})
 TRUST_ALL = json.dumps({"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {"AWS": "*"}}]})
@@ -177,7 +178,7 @@ def moto_server():
     with subprocess.Popen([program, "-H", "127.0.0.1", "-p", str(port)], env={"AWS_EC2_METADATA_DISABLED": "true"},
                           stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
         try:
-            until(listens, pause=0.1)
+            until(listens, START_TIMEOUT_S, pause=0.1)
             yield port
         finally:
             process.kill()

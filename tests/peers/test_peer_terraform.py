@@ -8,6 +8,7 @@ import subprocess
 
 import pytest
 
+from harness.aws import Aws, moto_server
 from harness.postgres import Postgres, binaries
 from harness.vault import Tls, VaultServer
 from originals import VAULT_ENVIRONMENT, OriginalVault, original
@@ -79,6 +80,11 @@ CHECKS = {"pki": check_pki, "secrets": check_secrets}
 
 @contextlib.contextmanager
 def variables(configuration):
+    if configuration == "aws":
+        with moto_server() as port, Aws(port) as aws:
+            aws.user("app")
+            yield {"TF_VAR_aws": json.dumps(aws.settings())}
+        return
     if configuration != "database":
         yield {}
         return
