@@ -75,7 +75,7 @@ def method(aws):
             yield "POST", "auth/aws/login", {"role": role, **aws.login(key)}
     yield "POST", "auth/aws/login", aws.login({**ann, "secret_key": "wrong"})
     yield "POST", "auth/aws/config/client", {"iam_server_id_header_value": "here"}
-    yield "POST", "auth/aws/config/identity", {"iam_alias": "full_arn", "iam_metadata": "account_id,canonical_arn,client_arn,client_user_id"}
+    yield "POST", "auth/aws/config/identity", {"iam_alias": "full_arn", "ec2_metadata": None, "iam_metadata": "account_id,canonical_arn,client_arn,client_user_id"}
     yield "GET", "auth/aws/config/identity", None
     for headers in ({}, {"X-Vault-AWS-IAM-Server-ID": "there"}, {"X-Vault-AWS-IAM-Server-ID": "here"}):
         yield "POST", "auth/aws/login", aws.login(web, headers)

@@ -79,9 +79,9 @@ static int list_sts(struct request *rq)
 
 static const struct field identity_fields[] = {
     {"iam_alias", F_STR, "role_id", "What names the alias: " ALIASES},
-    {"iam_metadata", F_LIST, "default", "The metadata of tokens and aliases: " METADATA},
+    {"iam_metadata", F_LIST, NULL, "The metadata of tokens and aliases: " METADATA},
     {"ec2_alias", F_STR, "role_id", "The same for the auth_type ec2, which this server lacks"},
-    {"ec2_metadata", F_LIST, "default", "Likewise"},
+    {"ec2_metadata", F_LIST, NULL, "Likewise"},
     {NULL}};
 
 static void expand_default(struct arena *a, struct json *identity, const char *name)
