@@ -129,7 +129,7 @@ static int write_role(struct request *rq)
     struct json *role = NULL;
     int r = aws_load(rq, key_of(rq), &role) ?: aws_link_open(&l, rq, AWS_ROOT_KEY);
 
-    if (r < 0)
+    if (r != 0)
         return r;
     const struct slice before = json_get_str(role, "username");
     fields_store(rq, fields, FIELDS, role);
