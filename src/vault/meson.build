@@ -17,6 +17,7 @@ subdir('auth')
 subdir('ui')
 subdir('server')
 subdir('import')
+subdir('export')
 
 cc_m = cc.find_library('m')
 vault_needs = [dep_io, dep_net, dep_dns_query, dep_crypto, dep_jwt, dep_template, dep_sockaddr, dep_lmdb, dep_threads, dep_http_client_linked, dep_ldap, dep_pq,

@@ -1,4 +1,4 @@
-"""Writes storage in the format of HashiCorp's Vault, and runs `vault operator import`."""
+"""Writes storage in the format of HashiCorp's Vault, and runs `vault operator import` and `export`."""
 import base64
 import ctypes
 import gzip
@@ -13,6 +13,7 @@ import tarfile
 from harness.vault import b64, inherited_environment
 
 IMPORT_TIMEOUT_S = 600
+EXPORTABLE = "exportable_tokens = true\n"
 SALT = "01234567-89ab-cdef-0123-456789abcdef"
 CRYPTO = ctypes.CDLL("libcrypto.so.3")
 CRYPTO.EVP_CIPHER_CTX_new.restype = CRYPTO.EVP_aes_256_gcm.restype = ctypes.c_void_p
@@ -143,6 +144,12 @@ def run_import(server, source, shares, *flags, **options):
     done = subprocess.run(import_command(server, source, *flags), input=given, capture_output=True, timeout=IMPORT_TIMEOUT_S,
                           env=inherited_environment(), **options)
     return subprocess.CompletedProcess(done.args, done.returncode, done.stdout.decode(), done.stderr.decode())
+
+
+def run_export(server, directory, shares, *flags):
+    """Exports a stopped VaultServer."""
+    return subprocess.run([server.binary, "operator", "export", f"-config={server.config_path}", *flags, str(directory)], text=True,
+                          input="\n".join(shares), capture_output=True, timeout=IMPORT_TIMEOUT_S, env=inherited_environment())
 
 
 def start_imported(server, shares, root_token):

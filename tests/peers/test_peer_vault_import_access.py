@@ -4,6 +4,8 @@ import base64
 import hashlib
 import hmac
 import json
+import os
+import shutil
 import struct
 import time
 import urllib.parse
@@ -13,7 +15,7 @@ import pytest
 from compare import findings
 from harness.postgres import Postgres
 from harness.vault import Tls, VaultServer
-from harness.vault_source import run_import, start_imported
+from harness.vault_source import EXPORTABLE, run_export, run_import, start_imported
 from harness.wait import until
 from originals import OriginalVault
 
@@ -235,10 +237,18 @@ def certificates(s):
 
 
 def import_into(ours, original, *flags):
-    """Stops the original, imports its storage and unseals ours. Returns what the command printed."""
+    """Stops the original, imports its storage and unseals ours. Returns what the command printed.
+
+    With VAULT_ROUND_TRIP=1 the original's storage is replaced by an export of ours, so that each test of an import checks that too."""
     original.stop()
+    round_trip = os.environ.get("VAULT_ROUND_TRIP")
+    ours.settings += "\n" + EXPORTABLE if round_trip else ""
     done = run_import(ours, original.storage, original.keys, *flags)
     assert done.returncode == 0, done.stdout + done.stderr
+    if round_trip:
+        shutil.rmtree(original.storage)
+        back = run_export(ours, original.storage, original.keys)
+        assert back.returncode == 0, back.stdout + back.stderr
     start_imported(ours, original.keys, original.root_token)
     return done.stdout
 
@@ -264,6 +274,10 @@ def test_both_respond_alike_after_the_import(servers, fill):
     import_into(ours, original)
     original.start().unseal()
     until(lambda: original.client.read("sys/health").status == 200)
+    assert_alike(source, servers)
+
+
+def assert_alike(source, servers):
     problems = []
     for number, (status, method, path, body, varies, options) in enumerate(source.requests):
         responses = [server.client.call(method, path, body, **options) for server in servers]

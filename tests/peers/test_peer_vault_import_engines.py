@@ -48,6 +48,20 @@ def differences(ours, theirs, varies, at=""):
         yield f"{at}: {ours!r} != {theirs!r}"
 
 
+def assert_alike(source, new, old):
+    for check in source.checks:
+        check(new.client)
+    found = []
+    for method, path, body, varies, ok, certificate in source.requests:
+        our, their = (send(server, method, path, body, certificate) for server in (new, old))
+        assert (their.status < 400) == ok, (method, path, their)
+        if (our.status < 400) != ok:
+            found.append(f"{method} {path}: {our}")
+        elif ok and our.body and their.body:
+            found += [f"{method} {path} {d}" for d in differences(our.json, their.json, VARYING | set(varies))]
+    assert not found, "\n".join(found)
+
+
 @pytest.mark.parametrize("name", PARTS)
 def test_clients_notice_nothing(name):
     with contextlib.ExitStack() as stack:
@@ -65,15 +79,4 @@ def test_clients_notice_nothing(name):
         assert len(omitted) == len(source.omitted) and all(part in line for part, line in zip(source.omitted, omitted)), omitted
         start_imported(ours, theirs.keys, theirs.root_token)
         theirs.start().unseal()
-
-        for check in source.checks:
-            check(ours.client)
-        found = []
-        for method, path, body, varies, ok, certificate in source.requests:
-            our, their = (send(server, method, path, body, certificate) for server in (ours, theirs))
-            assert (their.status < 400) == ok, (method, path, their)
-            if (our.status < 400) != ok:
-                found.append(f"{method} {path}: {our}")
-            elif ok and our.body and their.body:
-                found += [f"{method} {path} {d}" for d in differences(our.json, their.json, VARYING | set(varies))]
-        assert not found, "\n".join(found)
+        assert_alike(source, ours, theirs)

@@ -10,6 +10,7 @@ import urllib.parse
 
 from harness.postgres import Postgres
 from harness.vault import b64
+from originals import OriginalVault
 from vault.auth_stubs import ACME, GitHub, Stub
 
 LOOPBACK = ["127.0.0.0/8", "10.0.0.1/32"]
@@ -41,6 +42,12 @@ class Source:
     def later(self, method, path, body=None, /, varies=(), ok=True, certificate=None):
         """ok says whether the request succeeds, so that two refusals do not pass by accident."""
         self.requests.append((method, path, body, varies, ok, certificate))
+
+    def unsupported(self, path, /, **fields):
+        """Writes an object that only HashiCorp's Vault takes, and that an import has to report."""
+        if isinstance(self.server, OriginalVault):
+            self.write(path, **fields)
+            self.omitted.append("/".join(path.split("/")[-2:]))
 
     def mount(self, kind):
         self.write(f"sys/mounts/{kind}", type=kind, config={"max_lease_ttl": "87600h"})
@@ -233,8 +240,7 @@ def database(s):
     s.checks.append(rotations_keep_their_times)
     s.later("GET", "database/creds/r", varies=("username", "password"))
     s.later("POST", "database/rotate-role/s1")
-    s.write("database/config/ms", plugin_name="mssql-database-plugin", connection_url="sqlserver://u:p@127.0.0.1:1", verify_connection=False)
-    s.omitted.append("config/ms")
+    s.unsupported("database/config/ms", plugin_name="mssql-database-plugin", connection_url="sqlserver://u:p@127.0.0.1:1", verify_connection=False)
 
 
 @part
@@ -302,8 +308,7 @@ def cert(s):
     for shown, name, ok in ((good, "web", True), (good, "", True), (good, "strict", False), (revoked, "web", False), (other, "web", False)):
         s.later("POST", "auth/cert/login", {"name": name}, ok=ok, certificate=shown["certificate"] + "\n" + shown["private_key"])
     # No client has a certificate of this authority, so Vault asks no responder.
-    s.write("auth/cert/certs/ocsp", certificate=s.server.tls.ca.read_text(), ocsp_enabled=True)
-    s.omitted.append("certs/ocsp")
+    s.unsupported("auth/cert/certs/ocsp", certificate=s.server.tls.ca.read_text(), ocsp_enabled=True)
 
 
 @part
@@ -325,7 +330,8 @@ def jwt(s):
            bound_claims_type="glob", claim_mappings={"team": "t"}, user_claim="/sub", user_claim_json_pointer=True, groups_claim="groups",
            oidc_scopes="s", allowed_redirect_uris="http://127.0.0.1:1/", expiration_leeway=10, not_before_leeway=20, clock_skew_leeway=-1,
            verbose_oidc_logging=True, max_age=60)
-    s.keep("auth/jwt/role/old", OLD_TOKENS, role_type="jwt", user_claim="sub", bound_audiences="us", num_uses=4, period=1800)
+    s.keep("auth/jwt/role/old", OLD_TOKENS, role_type="jwt", user_claim="sub", bound_audiences="us", period=1800,
+           **{"num_uses" if isinstance(s.server, OriginalVault) else "token_num_uses": 4})
     for role, claims, ok in (("", {}, True), ("old", {}, True), ("full", {"team": "c"}, False), ("full", {"iss": "other"}, False)):
         s.later("POST", "auth/jwt/login", {"role": role, "jwt": token(**claims)}, ok=ok)
     s.write("auth/jwt/role/browser", user_claim="sub", allowed_redirect_uris="http://127.0.0.1:1/")

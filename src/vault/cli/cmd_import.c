@@ -1,23 +1,14 @@
 /* operator import: fills an empty storage from that of a Vault or OpenBao. It needs no server. */
-#include <poll.h>
 #include <sys/fsuid.h>
 
 #include "base/file.h"
-#include "base/log.h"
-#include "base/map_fault.h"
-#include "crypto/bind_now.h"
-#include "crypto/locked.h"
 #include "etcd-client/client.h"
-#include "vault/cli/cli.h"
+#include "vault/cli/offline.h"
 #include "vault/cli/prompt.h"
 #include "vault/import/destination_etcd.h"
 #include "vault/import/run.h"
 #include "vault/server/storage.h"
 #include "vault/sys/snapshot.h"
-
-#define SHARE_LINE_MAX  4096 /* A share has 66 characters at most. */
-#define EXIT_OMISSIONS  2
-#define SIGNAL_CHECK_MS 200 /* For a signal that comes just before a wait begins. */
 
 struct command {
     struct cli *cli;
@@ -33,45 +24,6 @@ struct command {
     struct omissions omissions;
     struct err e;
 };
-
-static volatile sig_atomic_t interrupted;
-
-static void on_signal(int number)
-{
-    interrupted = 1;
-}
-
-/* Without SA_RESTART, so that a wait for the terminal ends too. A second signal kills. */
-static void catch_signals(void)
-{
-    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND}, before;
-
-    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        if (sigaction(numbers[i], NULL, &before) == 0 && before.sa_handler != SIG_IGN)
-            sigaction(numbers[i], &action, NULL);
-    (void)signal(SIGXFSZ, SIG_IGN);
-}
-
-static int read_settings(struct command *c)
-{
-    int r = 0;
-
-    if (!c->cli->f.configs)
-        return err_set(&c->e, ERR_USAGE, "name the settings of the new server with -config=PATH");
-    for (char **path = c->cli->f.configs; r == 0 && *path; path++)
-        r = server_conf_read(&c->conf, *path, &c->e);
-    if (r == 0)
-        r = server_conf_environment(&c->conf, &c->e);
-    if (r == 0)
-        r = server_conf_check(&c->conf, &c->e);
-    if (r == 0 && (c->conf.unserved || c->conf.audit_warning))
-        return err_set(&c->e, ERR_CONFIG, "%s", c->conf.unserved ?: c->conf.audit_warning);
-    if (r == 0 && !c->conf.storage_path && !server_conf_is_etcd(&c->conf))
-        return err_set(&c->e, ERR_CONFIG,
-                       "the settings name a storage that is kept in memory only");
-    return r;
-}
 
 /* Whether the source is the URL of an etcd. Its path is the setting "path" of Vault's storage
  * stanza, and has its default. */
@@ -161,6 +113,7 @@ static int open_destination(struct command *c)
     struct vault_conf vault = {.default_ttl_s = c->conf.default_ttl_s,
                                .max_ttl_s = c->conf.max_ttl_s,
                                .storage_type = c->conf.storage_type,
+                               .exportable_tokens = c->conf.exportable_tokens,
                                .api_addr = c->conf.api_addr,
                                .storage_path = c->conf.storage_path};
     int r = server_conf_is_etcd(&c->conf) ? stage_for_etcd(c) : stage_in_directory(c);
@@ -287,76 +240,10 @@ static int read_source(struct command *c)
     return r < 0 ? r : source_seal_read(c->source, &c->keys.seal, &c->e);
 }
 
-/* 1 and a line, which is cut at SHARE_LINE_MAX; 0 at the end of the input. It reads no further
- * than the line, so that no share stays in a buffer. */
-static int read_piped_line(uint8_t *line, size_t *ret_n)
-{
-    for (*ret_n = 0; *ret_n < SHARE_LINE_MAX; ++*ret_n) {
-        struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
-        while (!interrupted && poll(&input, 1, SIGNAL_CHECK_MS) == 0)
-            continue;
-        if (interrupted)
-            return ERR_CANCELED;
-        ssize_t n = read(STDIN_FILENO, line + *ret_n, 1);
-        if (n <= 0)
-            return n < 0 ? -errno : *ret_n > 0;
-        if (line[*ret_n] == '\n')
-            break;
-    }
-    return 1;
-}
-
-static int read_typed_line(struct command *c, unsigned given, uint8_t *line, size_t *ret_n)
-{
-    char *question = cli_fmt(c->cli, "Unseal Key %u of %u (will be hidden): ", given + 1,
-                             c->keys.seal.threshold);
-    FILE *out = c->cli->out;
-    char *typed;
-
-    c->cli->out = c->cli->err; /* The list of omissions may be going to a file. */
-    int r = prompt_hidden(c->cli, question, &typed, NULL);
-    c->cli->out = out;
-    if (r < 0 || interrupted)
-        return ERR_CANCELED;
-    *ret_n = MIN(strlen(typed), (size_t)SHARE_LINE_MAX);
-    memcpy(line, typed, *ret_n);
-    explicit_bzero(typed, strlen(typed));
-    return *ret_n > 0;
-}
-
-static int read_shares(struct command *c, struct share_set *shares)
-{
-    cleanup_locked uint8_t *line = locked_alloc(SHARE_LINE_MAX);
-    unsigned needed = c->keys.seal.threshold;
-    bool terminal = isatty(STDIN_FILENO);
-
-    if (!line)
-        return -ENOMEM;
-    for (unsigned number = 1; shares->n < needed; number++) {
-        size_t n;
-        int r = terminal ? read_typed_line(c, shares->n, line, &n) : read_piped_line(line, &n);
-        if (r < 0)
-            return err_set(&c->e, r, "read the key shares from standard input");
-        if (r == 0)
-            return err_set(&c->e, ERR_USAGE,
-                           "the source needs %u different key %s on standard input, one on each "
-                           "line, but got %u",
-                           needed, needed == 1 ? "share" : "shares", shares->n);
-        r = source_share_add(shares, line, n);
-        if (r < 0 && !(terminal && r == -EINVAL))
-            return err_say(&c->e, r, "line %u of standard input is no key share in base64 or hex",
-                           number);
-        if (r != 0 && terminal)
-            cli_warn(c->cli, r < 0 ? "That is no key share in base64 or hex."
-                                   : "That share has been given already.");
-    }
-    return 0;
-}
-
 static int open_keys(struct command *c)
 {
     struct share_set shares = {0};
-    int r = read_shares(c, &shares);
+    int r = offline_read_shares(c->cli, c->keys.seal.threshold, &shares, &c->e);
 
     if (r == 0)
         r = source_keys_open(&c->keys, c->source, &shares, &c->e);
@@ -370,13 +257,10 @@ static int open_keys(struct command *c)
 
 static int fill_staging(struct command *c)
 {
-    int r = read_settings(c);
+    int r = offline_read_settings(c->cli, "new server", &c->conf, &c->e);
 
     if (r < 0)
         return r;
-    if (locked_process(!c->conf.disable_mlock) < 0)
-        cli_warn(c->cli, "Memory beyond the keys may be swapped: allow locking, or set "
-                         "disable_mlock = true where swap is off or encrypted.");
     r = open_destination(c);
     if (r == 0)
         r = read_source(c);
@@ -395,7 +279,7 @@ static int run(struct command *c)
     struct cli *cli = c->cli;
     int r = fill_staging(c);
 
-    if (interrupted || r == ERR_CANCELED)
+    if (offline_interrupted || r == ERR_CANCELED)
         return cli_fail(cli, 1, "Interrupted. Nothing was imported.");
     if (r < 0)
         return cli_fail(cli, 1, "Nothing was imported: %s", c->e.code ? c->e.msg : err_text(r));
@@ -431,16 +315,13 @@ static int cmd_import(struct cli *cli, int argc, char **argv)
 {
     cleanup_free struct command *c = xcalloc(1, sizeof *c);
 
-    (void)bind_now(cli->argv); /* Lazy binding would leave pieces of secrets on the stack. */
-    log_setup(LOG_WARN, LOG_KV, STDERR_FILENO);
-    map_fault_install();
-    catch_signals();
+    offline_start(cli);
     c->cli = cli;
     c->from = argv[0];
     c->owner.st_gid = getegid();
     server_conf_init(&c->conf);
     omissions_init(&c->omissions);
-    progress_start(&c->progress, cli->err, &interrupted);
+    progress_start(&c->progress, cli->err, &offline_interrupted);
     int code = run(c);
     vault_free(c->vault);
     store_close(c->store);

@@ -2,7 +2,7 @@
  * needs neither a server nor keys. */
 #include "base/log.h"
 #include "base/map_fault.h"
-#include "vault/cli/cli.h"
+#include "vault/cli/offline.h"
 #include "vault/server/storage.h"
 #include "vault/store/batch.h"
 
@@ -15,7 +15,7 @@ static uint64_t count_records(const struct storage *s)
 }
 
 /* Opening a directory would make a store in it. */
-static int open_source(const struct server_conf *c, struct storage *ret, struct err *e)
+int offline_open_source(const struct server_conf *c, struct storage *ret, struct err *e)
 {
     cleanup_free char *file = c->storage_path ? xasprintf("%s/store.db", c->storage_path) : NULL;
 
@@ -58,7 +58,7 @@ static int copy(const struct server_conf *from, const struct server_conf *to, st
     cleanup_buf struct buf records;
 
     buf_init(&records, STORE_MAP_DEFAULT);
-    int r = open_source(from, &source, e);
+    int r = offline_open_source(from, &source, e);
     if (r == 0)
         r = read_records(source.store, &records, e);
     if (r == 0)

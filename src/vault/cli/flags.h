@@ -72,8 +72,8 @@ struct cli_flags {
     char *log_level, *log_format;
     /* audit verify, audit who */
     char *key, *by;
-    /* operator import */
-    char **configs;
+    /* operator import and export */
+    char **configs, *tokens_file;
     bool dry_run, accept_omissions;
     char *etcd_ca_cert, *etcd_cert, *etcd_key, *etcd_user, *etcd_password_file;
 };

@@ -8,6 +8,7 @@
 #include "vault/core/request.h"
 
 struct token {
+    struct slice id;       /* Empty unless it was made or imported with exportable_tokens. */
     struct slice id_hash;  /* hex HMAC; of a batch token: of its text */
     struct slice accessor; /* empty: batch */
     struct slice parent;   /* id_hash; empty: orphan */

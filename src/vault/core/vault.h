@@ -37,9 +37,10 @@ struct vault_conf {
     const char *reported_version; /* in sys/health and sys/seal-status; NULL: VAULT_VERSION */
     const char *storage_path; /* where files for a while may lie; NULL: everything is in memory */
     bool raw_endpoint, ui, introspection;
-    bool no_lockout;       /* names may fail to log in as often as they like */
-    bool forwards;         /* As a standby it can send requests to the active node. */
-    bool no_standby_reads; /* As a standby it serves no reads itself. */
+    bool exportable_tokens; /* New tokens have the form of Vault's, and their ids are stored. */
+    bool no_lockout;        /* names may fail to log in as often as they like */
+    bool forwards;          /* As a standby it can send requests to the active node. */
+    bool no_standby_reads;  /* As a standby it serves no reads itself. */
     /* These restrict only the enabling of audit devices. */
     bool no_audit_prefix, no_audit_creation;
     bool deny_slash;                       /* As in struct policy_subject. */

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "vault/import/identity.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 #define KEYS        "oidc_tokens/named_keys/"
 #define PUBLIC_KEYS "oidc_tokens/public_keys/"
@@ -54,21 +55,22 @@ static int read_ring(struct import_record *record, const struct json *stored, st
     return 0;
 }
 
+const struct member oidc_key_members[] = {
+    {"signing_algorithm", MEMBER_TEXT, "algorithm"},
+    {"verification_ttl", MEMBER_DURATION},
+    {"rotation_period", MEMBER_DURATION},
+    {"allowed_client_ids", MEMBER_LIST},
+    {"key_ring", MEMBER_ANY},
+    {"signing_key", MEMBER_ANY},
+    {"next_signing_key", MEMBER_ANY},
+    {"next_rotation", MEMBER_TIME},
+    {NULL},
+};
+
 static int import_key(struct import_record *record)
 {
-    static const struct member members[] = {
-        {"signing_algorithm", MEMBER_TEXT, "algorithm"},
-        {"verification_ttl", MEMBER_DURATION},
-        {"rotation_period", MEMBER_DURATION},
-        {"allowed_client_ids", MEMBER_LIST},
-        {"key_ring", MEMBER_ANY},
-        {"signing_key", MEMBER_ANY},
-        {"next_signing_key", MEMBER_ANY},
-        {"next_rotation", MEMBER_TIME},
-        {NULL},
-    };
     struct json *key = NULL, *ring = json_arr(record->rq->arena);
-    int r = import_members(record, KEYS, members, &key);
+    int r = import_members(record, KEYS, oidc_key_members, &key);
 
     if (r != 0)
         return r;
@@ -85,25 +87,26 @@ static int import_key(struct import_record *record)
                         : r;
 }
 
+static const char *const client_types[] = {"confidential", "public"};
+const struct member oidc_client_members[] = {
+    {"name", MEMBER_IGNORED},
+    {"namespace_id", MEMBER_FIXED, .unset = "root"},
+    {"redirect_uris", MEMBER_LIST},
+    {"assignments", MEMBER_LIST},
+    {"key", MEMBER_TEXT},
+    {"id_token_ttl", MEMBER_DURATION},
+    {"access_token_ttl", MEMBER_DURATION},
+    {"type", MEMBER_ENUM, "client_type", MEMBER_WORDS(client_types)},
+    {"client_id", MEMBER_TEXT},
+    {"client_secret", MEMBER_TEXT},
+    {"authorization_code", MEMBER_ANY}, /* OpenBao can switch this flow off. */
+    {NULL},
+};
+
 static int import_client(struct import_record *record)
 {
-    static const char *const types[] = {"confidential", "public"};
-    static const struct member members[] = {
-        {"name", MEMBER_IGNORED},
-        {"namespace_id", MEMBER_FIXED, .unset = "root"},
-        {"redirect_uris", MEMBER_LIST},
-        {"assignments", MEMBER_LIST},
-        {"key", MEMBER_TEXT},
-        {"id_token_ttl", MEMBER_DURATION},
-        {"access_token_ttl", MEMBER_DURATION},
-        {"type", MEMBER_ENUM, "client_type", MEMBER_WORDS(types)},
-        {"client_id", MEMBER_TEXT},
-        {"client_secret", MEMBER_TEXT},
-        {"authorization_code", MEMBER_ANY}, /* OpenBao can switch this flow off. */
-        {NULL},
-    };
     struct json *client = NULL;
-    int r = import_members(record, CLIENTS, members, &client);
+    int r = import_members(record, CLIENTS, oidc_client_members, &client);
 
     if (r != 0)
         return r;
@@ -148,19 +151,19 @@ static int skip_allow_all(struct import_record *record, struct json *assignment)
 }
 
 static const struct member config_members[] = {{"issuer", MEMBER_TEXT}, {NULL}};
-static const struct member role_members[] = {{"token_ttl", MEMBER_DURATION, "ttl"},
-                                             {"key", MEMBER_TEXT},
-                                             {"template", MEMBER_TEXT},
-                                             {"client_id", MEMBER_TEXT},
-                                             {NULL}};
-static const struct member scope_members[] = {
+const struct member oidc_role_members[] = {{"token_ttl", MEMBER_DURATION, "ttl"},
+                                           {"key", MEMBER_TEXT},
+                                           {"template", MEMBER_TEXT},
+                                           {"client_id", MEMBER_TEXT},
+                                           {NULL}};
+const struct member oidc_scope_members[] = {
     {"template", MEMBER_TEXT}, {"description", MEMBER_TEXT}, {NULL}};
-static const struct member assignment_members[] = {
+const struct member oidc_assignment_members[] = {
     {"entity_ids", MEMBER_LIST}, {"group_ids", MEMBER_LIST}, {NULL}};
-static const struct member provider_members[] = {{"issuer", MEMBER_TEXT},
-                                                 {"allowed_client_ids", MEMBER_LIST},
-                                                 {"scopes_supported", MEMBER_LIST},
-                                                 {NULL}};
+const struct member oidc_provider_members[] = {{"issuer", MEMBER_TEXT},
+                                               {"allowed_client_ids", MEMBER_LIST},
+                                               {"scopes_supported", MEMBER_LIST},
+                                               {NULL}};
 
 /* Each kind comes after those that it names. */
 static const struct import_kind kinds[] = {
@@ -170,12 +173,13 @@ static const struct import_kind kinds[] = {
     {KEYS "default", .handler = close_default_key},
     {KEYS, .handler = import_key},
     {PUBLIC_KEYS},
-    {"oidc_tokens/roles/", role_members, "oidc/role/"},
-    {"oidc_provider/scope/", scope_members, "oidc/scope/"},
-    {"oidc_provider/assignment/", assignment_members, "oidc/assignment/", .adjust = skip_allow_all},
+    {"oidc_tokens/roles/", oidc_role_members, "oidc/role/"},
+    {"oidc_provider/scope/", oidc_scope_members, "oidc/scope/"},
+    {"oidc_provider/assignment/", oidc_assignment_members, "oidc/assignment/",
+     .adjust = skip_allow_all},
     {CLIENTS, .handler = import_client},
     {"oidc_provider/provider/default", .handler = close_default_provider},
-    {"oidc_provider/provider/", provider_members, "oidc/provider/"},
+    {"oidc_provider/provider/", oidc_provider_members, "oidc/provider/"},
     {NULL},
 };
 

@@ -1,6 +1,7 @@
 /* system: imports the settings below sys/, each through its ordinary route. */
 #include "vault/import/access.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 #include "vault/sys/cors.h"
 
 static const struct member password_policy[] = {
@@ -9,7 +10,7 @@ static const struct member password_policy[] = {
     {NULL},
 };
 
-static const struct member quota_config[] = {
+const struct member quota_config_members[] = {
     {"enable_rate_limit_audit_logging", MEMBER_BOOL},
     {"enable_rate_limit_response_headers", MEMBER_BOOL},
     {"rate_limit_exempt_paths", MEMBER_LIST},
@@ -17,7 +18,7 @@ static const struct member quota_config[] = {
     {NULL},
 };
 
-static const struct member rate_limit[] = {
+const struct member rate_limit_members[] = {
     {"id", MEMBER_IGNORED},
     {"type", MEMBER_IGNORED},
     {"name", MEMBER_IGNORED},
@@ -139,9 +140,9 @@ int import_system(const struct import_mount *m)
 int import_quotas(const struct import_mount *m)
 {
     static const struct import_kind kinds[] = {
-        {"quotas/config", quota_config, "quotas/config"},
+        {"quotas/config", quota_config_members, "quotas/config"},
         {"quotas/default_rate_limit_exempt_paths_toggle"},
-        {"quotas/rate-limit/", rate_limit, "quotas/rate-limit/", .adjust = join_quota_path},
+        {"quotas/rate-limit/", rate_limit_members, "quotas/rate-limit/", .adjust = join_quota_path},
         {NULL},
     };
 

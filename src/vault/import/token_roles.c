@@ -1,11 +1,12 @@
 /* token_roles: imports the roles of auth/token through their route. */
 #include "vault/import/access.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 static const char *const token_types[] = {"default-service", "service", "batch", "default-service",
                                           "default-batch"};
 
-static const struct member members[] = {
+const struct member token_role_members[] = {
     {"name", MEMBER_IGNORED},
     {"allowed_policies", MEMBER_LIST},
     {"allowed_policies_glob", MEMBER_LIST},
@@ -29,7 +30,7 @@ static const struct member members[] = {
 
 int import_token_roles(const struct import_mount *m)
 {
-    static const struct import_kind kinds[] = {{"roles/", members, "roles/"}, {NULL}};
+    static const struct import_kind kinds[] = {{"roles/", token_role_members, "roles/"}, {NULL}};
 
     return import_objects(m, kinds, NULL);
 }

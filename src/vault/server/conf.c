@@ -258,6 +258,7 @@ static const struct conf_key top_keys[] = {
     {"user_lockout", V_SKIP, 0},
     {"allow_audit_log_prefixing", V_BOOL, C(audit_prefix)},
     {"unsafe_allow_api_audit_creation", V_BOOL, C(audit_creation)},
+    {"exportable_tokens", V_BOOL, C(exportable_tokens)},
     {"deny_slash_in_templated_path", V_BOOL, C(deny_slash)},
     {"deny_slash_in_templated_paths", V_BOOL, C(deny_slash)},
     {"entropy", V_WARN, 0},

@@ -47,7 +47,7 @@ struct server_conf {
     int64_t entry_max, transaction_max; /* As in store/size_limit.h. */
     int64_t default_ttl_s, max_ttl_s;
     bool ui, disable_mlock, raw_endpoint, introspection, hostname_header, node_id_header;
-    bool audit_prefix, audit_creation, deny_slash;
+    bool audit_prefix, audit_creation, deny_slash, exportable_tokens;
     bool wants_hsm; /* There is a block hsm or kms, which Vault reads as a seal. */
     const char *log_level, *log_format, *pid_file, *api_addr, *cluster_addr, *cluster_name;
     const char *reported_version;

@@ -445,6 +445,7 @@ static int open_vault(struct daemon *d, struct err *e)
         .no_standby_reads = d->conf.no_standby_reads || d->flags.recovery,
         .no_audit_prefix = !d->conf.audit_prefix,
         .no_audit_creation = !d->conf.audit_creation,
+        .exportable_tokens = d->conf.exportable_tokens,
         .deny_slash = d->conf.deny_slash,
         .forwards = d->conf.nlinks > 0,
         .sanitized = d->conf.sanitized,

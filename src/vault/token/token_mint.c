@@ -1,6 +1,7 @@
 /* token_mint: the moment a token comes to be: its id, its accessor, its place. */
 #include "vault/core/ident.h"
 #include "vault/core/mount.h"
+#include "vault/core/vault.h"
 #include "vault/store/metrics.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
@@ -17,7 +18,8 @@ static int check_custom(struct request *rq, struct slice id)
     return 0;
 }
 
-/* Root tokens are few, and as long as upstream's: people make one-time pads for them by hand. */
+/* Root tokens are few, and as long as upstream's: people make one-time pads for them by hand.
+ * Vault takes a dated id for its own long form, and refuses it. */
 static int choose_id(struct request *rq, const struct token *t, struct slice custom,
                      struct slice *ret)
 {
@@ -25,8 +27,9 @@ static int choose_id(struct request *rq, const struct token *t, struct slice cus
         *ret = custom;
         return check_custom(rq, custom);
     }
-    struct slice name = token_is_root(t) ? ident_base62(rq->arena, TOKEN_RANDOM_CHARS)
-                                         : ident_dated(rq->arena, rq->now_ns, TOKEN_RANDOM_CHARS);
+    struct slice name = token_is_root(t) || rq->vault->conf.exportable_tokens
+                            ? ident_base62(rq->arena, TOKEN_RANDOM_CHARS)
+                            : ident_dated(rq->arena, rq->now_ns, TOKEN_RANDOM_CHARS);
     *ret = arena_fmt(rq->arena, SERVICE_PREFIX "%.*s", SLICE_ARG(name));
     return name.n && ret->n ? 0 : -ENOMEM;
 }
@@ -96,6 +99,7 @@ int token_mint(struct request *rq, struct token *t, struct slice custom_id, stru
         r = claim_id(rq, *ret_id, &t->id_hash);
     if (r < 0)
         return r;
+    t->id = rq->vault->conf.exportable_tokens ? *ret_id : SLICE_EMPTY;
     t->accessor = ident_dated(rq->arena, rq->now_ns, TOKEN_RANDOM_CHARS);
     if (!t->accessor.n)
         return -ENOMEM;

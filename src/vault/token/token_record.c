@@ -25,6 +25,7 @@ static const struct {
     size_t offset;
 } strings[] =
     {
+        {"id", offsetof(struct token, id)},
         {"accessor", offsetof(struct token, accessor)},
         {"parent", offsetof(struct token, parent)},
         {"path", offsetof(struct token, path)},

@@ -1,5 +1,6 @@
 #include "vault/token/token_restore.h"
 
+#include "vault/core/vault.h"
 #include "vault/token/lease_store.h"
 #include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
@@ -9,6 +10,7 @@ int token_restore(struct request *rq, struct token *t, struct slice id, struct s
     int r = token_hash_new(rq, id, &t->id_hash);
 
     assert(!t->batch && t->accessor.n);
+    t->id = rq->vault->conf.exportable_tokens ? id : SLICE_EMPTY;
     t->parent = SLICE_EMPTY;
     if (t->lease_id.n > LEASE_ID_MAX)
         t->lease_id = SLICE_EMPTY;

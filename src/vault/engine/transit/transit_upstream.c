@@ -30,7 +30,7 @@ static const struct member restore_members[] = {
     {"version", MEMBER_INT, "restore_version", .optional = true},
     {NULL},
 };
-static const struct member policy_members[] = {
+const struct member transit_policy_members[] = {
     {"name", MEMBER_TEXT},
     {"type", MEMBER_ENUM, MEMBER_WORDS(types)},
     {"key_size", MEMBER_INT},
@@ -298,7 +298,7 @@ static bool all_versions_decode(struct arena *a, struct json *tree)
 int transit_tree_from_upstream(struct arena *a, const struct json *policy,
                                const struct json *archive, struct json **ret, struct err *e)
 {
-    int r = members_convert(a, policy_members, policy, ret, e);
+    int r = members_convert(a, transit_policy_members, policy, ret, e);
 
     if (r < 0)
         return r;

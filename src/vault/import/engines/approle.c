@@ -13,11 +13,12 @@
 #include "vault/import/engines/auth_members.h"
 #include "vault/import/engines/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 #define SHARED_DIR "secret_id/"
 #define LOCAL_DIR  "secret_id_local/"
 
-static const struct member role_members[] = {
+const struct member approle_role_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"role_id", MEMBER_TEXT},
     {"hmac_key", MEMBER_TEXT},
@@ -31,7 +32,7 @@ static const struct member role_members[] = {
     {"lower_case_role_name", MEMBER_IGNORED},
     {NULL},
 };
-static const struct member secret_members[] = {
+const struct member approle_secret_members[] = {
     {"secret_id_accessor", MEMBER_TEXT, "accessor"},
     {"secret_id_num_uses", MEMBER_INT, "num_uses"},
     {"SecretIDNumUses", MEMBER_INT, "num_uses"},
@@ -121,7 +122,7 @@ static int import_secret(struct import_record *record, bool local)
 
     if (!role)
         return 0;
-    int r = import_members(record, dir, secret_members, &secret);
+    int r = import_members(record, dir, approle_secret_members, &secret);
     if (r != 0)
         return r;
     uint64_t end_ns = (uint64_t)json_get_i64(secret, "expiration", 0);
@@ -148,7 +149,7 @@ static int import_local_secret(struct import_record *record)
 }
 
 static const struct import_kind kinds[] = {
-    {"role/", role_members, "role/", approle_role_import_routes, .lower_case = true,
+    {"role/", approle_role_members, "role/", approle_role_import_routes, .lower_case = true,
      .adjust = adjust_role},
     {"role_id/", .handler = note_directory},
     {SHARED_DIR, .handler = import_shared_secret},

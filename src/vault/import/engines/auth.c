@@ -6,6 +6,7 @@
 #include "vault/import/engines/auth_members.h"
 #include "vault/import/engines/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 const char *const auth_token_types[] = {"default", "service", "batch", "default-service",
                                         "default-batch"};
@@ -14,7 +15,7 @@ const char *const auth_token_types[] = {"default", "service", "batch", "default-
  * userpass
  */
 
-static const struct member user_members[] = {
+const struct member userpass_user_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"PasswordHash", MEMBER_TEXT, "password_hash"},
     {"Password", MEMBER_TEXT, "password"}, /* Vault 0.1 stored it in the clear. */
@@ -35,7 +36,7 @@ static int decode_hash(struct import_record *record, struct json *user)
 }
 
 static const struct import_kind userpass_kinds[] = {
-    {"user/", user_members, "users/", .lower_case = true, .adjust = decode_hash},
+    {"user/", userpass_user_members, "users/", .lower_case = true, .adjust = decode_hash},
     {NULL},
 };
 
@@ -48,7 +49,7 @@ int import_userpass(const struct import_mount *m)
  * cert
  */
 
-static const struct member cert_members[] = {
+const struct member cert_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"Name", MEMBER_IGNORED},
     {"Certificate", MEMBER_TEXT, "certificate"},
@@ -71,7 +72,7 @@ static const struct member cert_members[] = {
     {"OcspMaxRetries", MEMBER_INT, "ocsp_max_retries"},
     {NULL},
 };
-static const struct member cert_config_members[] = {
+const struct member cert_config_members[] = {
     {"disable_binding", MEMBER_BOOL},
     {"enable_identity_alias_metadata", MEMBER_BOOL},
     {"ocsp_cache_size", MEMBER_INT},
@@ -117,7 +118,7 @@ int import_cert(const struct import_mount *m)
  * jwt and oidc
  */
 
-static const struct member jwt_config_members[] = {
+const struct member jwt_config_members[] = {
     {"oidc_discovery_url", MEMBER_TEXT}, {"oidc_discovery_ca_pem", MEMBER_TEXT},
     {"oidc_client_id", MEMBER_TEXT},     {"oidc_client_secret", MEMBER_TEXT},
     {"oidc_response_mode", MEMBER_TEXT}, {"oidc_response_types", MEMBER_LIST},
@@ -127,7 +128,7 @@ static const struct member jwt_config_members[] = {
     {"default_role", MEMBER_TEXT},       {"provider_config", MEMBER_MAP},
     {"namespace_in_state", MEMBER_BOOL}, {NULL},
 };
-static const struct member jwt_role_members[] = {
+const struct member jwt_role_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"role_type", MEMBER_TEXT, .unset = "jwt"},
     {"expiration_leeway", MEMBER_DURATION},
@@ -178,7 +179,7 @@ int import_jwt(const struct import_mount *m)
  * kubernetes
  */
 
-static const struct member kubernetes_config_members[] = {
+const struct member kubernetes_config_members[] = {
     {"host", MEMBER_TEXT, "kubernetes_host"},
     {"ca_cert", MEMBER_TEXT, "kubernetes_ca_cert"},
     {"pem_keys", MEMBER_LIST},
@@ -189,7 +190,7 @@ static const struct member kubernetes_config_members[] = {
     {"use_annotations_as_alias_metadata", MEMBER_BOOL},
     {NULL},
 };
-static const struct member kubernetes_role_members[] = {
+const struct member kubernetes_role_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"bound_service_account_names", MEMBER_LIST},
     {"bound_service_account_namespaces", MEMBER_LIST},
@@ -214,14 +215,14 @@ int import_kubernetes(const struct import_mount *m)
  * github
  */
 
-static const struct member github_members[] = {
+const struct member github_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"organization", MEMBER_TEXT},
     {"organization_id", MEMBER_INT},
     {"base_url", MEMBER_TEXT},
     {NULL},
 };
-static const struct member map_members[] = {
+const struct member github_map_members[] = {
     {"key", MEMBER_IGNORED},
     {"value", MEMBER_TEXT},
     {NULL},
@@ -229,8 +230,8 @@ static const struct member map_members[] = {
 
 static const struct import_kind github_kinds[] = {
     {"config", github_members, "config", github_import_routes},
-    {"struct/map/teams/", map_members, "map/teams/", .lower_case = true},
-    {"struct/map/users/", map_members, "map/users/", .lower_case = true},
+    {"struct/map/teams/", github_map_members, "map/teams/", .lower_case = true},
+    {"struct/map/users/", github_map_members, "map/users/", .lower_case = true},
     {NULL},
 };
 

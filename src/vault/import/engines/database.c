@@ -3,6 +3,7 @@
 
 #include "vault/import/engines/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 /* Vault stores every other parameter of the request here, as it was sent. */
 static const struct member detail_members[] = {
@@ -24,7 +25,7 @@ static const struct member detail_members[] = {
     {"name", MEMBER_IGNORED},
     {NULL},
 };
-static const struct member config_members[] = {
+const struct member db_config_members[] = {
     {"plugin_name", MEMBER_TEXT},
     {"plugin_version", MEMBER_IGNORED},
     {"connection_details", MEMBER_INLINE, .inner = detail_members},
@@ -48,7 +49,7 @@ static const struct member statement_members[] = {
     {"renew_statements", MEMBER_TEXT},
     {NULL},
 };
-static const struct member role_members[] = {
+const struct member db_role_members[] = {
     {"name", MEMBER_IGNORED},
     {"db_name", MEMBER_TEXT},
     {"statements", MEMBER_INLINE, .inner = statement_members},
@@ -72,7 +73,7 @@ static const struct member account_members[] = {
     {"schedule", MEMBER_IGNORED}, /* It is rotation_schedule, parsed. */
     {NULL},
 };
-static const struct member static_role_members[] = {
+const struct member db_static_role_members[] = {
     {"name", MEMBER_IGNORED},
     {"db_name", MEMBER_TEXT},
     {"statements", MEMBER_INLINE, .inner = rotation_members},
@@ -121,7 +122,7 @@ static int is_pending(struct import_record *record, struct slice key, const stru
     if (root)
         return slice_eq(json_get_str(json_get(stored, "connection_details"), "password"),
                         json_get_str(wal, "OldPassword"));
-    r = members_convert(record->rq->arena, static_role_members, stored, &role, &e);
+    r = members_convert(record->rq->arena, db_static_role_members, stored, &role, &e);
     if (r == 0)
         r = members_convert(record->rq->arena, static_wal_members, wal, &entry, &e);
     if (r != 0) /* Such a role is omitted, and that is reported. */
@@ -158,9 +159,9 @@ static int import_rotation(struct import_record *record)
 }
 
 static const struct import_kind kinds[] = {
-    {"config/", config_members, "config/", db_config_import_routes},
-    {"role/", role_members, "roles/", .adjust = check_role},
-    {"static-role/", static_role_members, "static-roles/", db_static_import_routes,
+    {"config/", db_config_members, "config/", db_config_import_routes},
+    {"role/", db_role_members, "roles/", .adjust = check_role},
+    {"static-role/", db_static_role_members, "static-roles/", db_static_import_routes,
      .adjust = check_static_role},
     {"wal/", .handler = import_rotation},
     {NULL},

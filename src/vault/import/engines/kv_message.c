@@ -3,29 +3,6 @@
 #include "base/clock.h"
 #include "vault/import/source/proto.h"
 
-enum {
-    META_KEY = 1,
-    META_VERSIONS,
-    META_CURRENT,
-    META_OLDEST,
-    META_CREATED,
-    META_UPDATED,
-    META_MAX_VERSIONS,
-    META_CAS_REQUIRED,
-    META_DELETE_AFTER,
-    META_CUSTOM,
-    META_UPDATED_BY,
-    META_FIELDS
-};
-enum {
-    VERSION_CREATED = 1,
-    VERSION_DELETION,
-    VERSION_DESTROYED,
-    VERSION_CREATED_BY,
-    VERSION_DELETED_BY,
-    VERSION_FIELDS
-};
-
 /* Newer releases of Vault say who made a change: 1 display name, 2 operation, 3 entity id. The
  * result has the form of kv_author, or is NULL. */
 static const struct json *read_author(struct arena *a, struct slice message)

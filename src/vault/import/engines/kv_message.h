@@ -5,6 +5,30 @@
 
 #include "vault/engine/kv.h"
 
+/* The numbers of the fields. */
+enum {
+    META_KEY = 1,
+    META_VERSIONS,
+    META_CURRENT,
+    META_OLDEST,
+    META_CREATED,
+    META_UPDATED,
+    META_MAX_VERSIONS,
+    META_CAS_REQUIRED,
+    META_DELETE_AFTER,
+    META_CUSTOM,
+    META_UPDATED_BY,
+    META_FIELDS
+};
+enum {
+    VERSION_CREATED = 1,
+    VERSION_DELETION,
+    VERSION_DESTROYED,
+    VERSION_CREATED_BY,
+    VERSION_DELETED_BY,
+    VERSION_FIELDS
+};
+
 /* The secret's name and metadata, which point into the message and the arena. Unknown fields are
  * skipped. 0, ERR_DATA_DAMAGED, -ENOMEM. */
 int kv_message_metadata(struct arena *a, struct slice message, struct slice *ret_name,

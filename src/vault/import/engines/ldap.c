@@ -4,8 +4,9 @@
 #include "vault/import/engines/auth_members.h"
 #include "vault/import/engines/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
-static const struct member config_members[] = {
+const struct member ldap_config_members[] = {
     AUTH_TOKEN_MEMBERS,
     {"url", MEMBER_TEXT, .optional = true},
     {"userdn", MEMBER_TEXT},
@@ -42,8 +43,8 @@ static const struct member config_members[] = {
     {"disable_automated_rotation", MEMBER_IGNORED},
     {NULL},
 };
-static const struct member group_members[] = {{"Policies", MEMBER_LIST, "policies"}, {NULL}};
-static const struct member user_members[] = {
+const struct member ldap_group_members[] = {{"Policies", MEMBER_LIST, "policies"}, {NULL}};
+const struct member ldap_user_members[] = {
     {"Policies", MEMBER_LIST, "policies"}, {"Groups", MEMBER_LIST, "groups"}, {NULL}};
 
 /* A configuration from before these settings existed behaves as if they were true. */
@@ -79,9 +80,9 @@ static int check_user(struct import_record *record, struct json *user)
 }
 
 static const struct import_kind kinds[] = {
-    {"config", config_members, "config", .adjust = keep_old_behaviour},
-    {"group/", group_members, "groups/", .adjust = check_group},
-    {"user/", user_members, "users/", .adjust = check_user},
+    {"config", ldap_config_members, "config", .adjust = keep_old_behaviour},
+    {"group/", ldap_group_members, "groups/", .adjust = check_group},
+    {"user/", ldap_user_members, "users/", .adjust = check_user},
     {NULL},
 };
 

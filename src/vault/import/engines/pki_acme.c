@@ -7,11 +7,12 @@
 #include "vault/engine/pki/acme/acme_store.h"
 #include "vault/engine/pki/pki_issuer.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 #define ACCOUNTS "acme/accounts/"
 #define EAB_KEYS "acme/eab/"
 
-static const struct member config_members[] = {
+const struct member acme_config_members[] = {
     {"enabled", MEMBER_BOOL},
     {"allowed_issuers=", MEMBER_LIST, "allowed_issuers",
      .optional = true}, /* Vault spells it so. */
@@ -182,7 +183,7 @@ static int import_below_accounts(struct import_record *record)
 int import_pki_acme(const struct import_mount *m)
 {
     static const struct import_kind kinds[] = {
-        {"config/acme", config_members, "config/acme"},
+        {"config/acme", acme_config_members, "config/acme"},
         {ACCOUNTS, .handler = import_below_accounts},
         {EAB_KEYS, .handler = import_eab},
         {"acme/account-thumbprints/"},

@@ -1,10 +1,11 @@
 /* ssh: imports the CA, the roles and the unused one-time passwords of an ssh mount. */
 #include "vault/import/engines/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 #define VERSION_OF_NOT_BEFORE 3 /* An older role has the default of not_before_duration. */
 
-static const struct member role_members[] = {
+const struct member ssh_role_members[] = {
     {"key_type", MEMBER_TEXT},
     {"default_user", MEMBER_TEXT},
     {"default_user_template", MEMBER_BOOL, .optional = true},
@@ -94,7 +95,7 @@ static const struct member zero_address_members[] = {{"roles", MEMBER_LIST}, {NU
 
 static const struct import_kind kinds[] = {
     {"config/ca_private_key", .handler = import_ca},
-    {"roles/", role_members, "roles/", .adjust = upgrade_role},
+    {"roles/", ssh_role_members, "roles/", .adjust = upgrade_role},
     {"config/zeroaddress", zero_address_members, "config/zeroaddress", .adjust = skip_if_empty},
     {"salt", .handler = copy_salt},
     {"otp/", .handler = import_otp},

@@ -1,10 +1,11 @@
 /* totp: imports the keys of a totp mount. Vault keeps the used codes only in memory. */
 #include "vault/import/engines/engines.h"
 #include "vault/import/objects.h"
+#include "vault/import/tables.h"
 
 static const char *const algorithms[] = {"SHA1", "SHA256", "SHA512"};
 
-static const struct member key_members[] = {
+const struct member totp_key_members[] = {
     {"key", MEMBER_TEXT},
     {"issuer", MEMBER_TEXT},
     {"account_name", MEMBER_TEXT},
@@ -15,7 +16,7 @@ static const struct member key_members[] = {
     {NULL},
 };
 
-static const struct import_kind kinds[] = {{"key/", key_members, "keys/"}, {NULL}};
+static const struct import_kind kinds[] = {{"key/", totp_key_members, "keys/"}, {NULL}};
 
 int import_totp(const struct import_mount *m)
 {
