@@ -83,7 +83,7 @@ def test_accounts_and_keys_go_on_after_an_import(hosts):
         unbound.order("unfinished.example.test")
         reads = [("GET", "config/acme"), ("LIST", "eab"), *(("GET", f"acme/mgmt/account/keyid/{a.id}") for a in (account, gone))]
         before = [c.call(method, f"pki/{path}").data for method, path in reads]
-        import_into(ours, theirs)
+        assert import_into(ours, theirs, "-accept-omissions").count("the order is not finished") == 1
         assert [ours.client.call(method, f"pki/{path}").data for method, path in reads] == before
         late = Account(theirs, "pki", ROLE, new_key())
         for a in (account, unbound, gone, late):

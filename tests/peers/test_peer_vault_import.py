@@ -81,11 +81,6 @@ def fill(old):
         write(f"kv1/{name}", v=value)
 
 
-def without_client_ids(value):
-    """Ours does not count clients, so it has no id for a token without an entity."""
-    return {k: without_client_ids(v) for k, v in value.items() if k != "client_id"} if isinstance(value, dict) else value
-
-
 def seen(client):
     found = {path: client.must(client.read(path)).data for path in READS}
     found["versions"] = [(r.status, r.json.get("data")) for r in (client.read("moved/data/a/b", version=n) for n in range(1, 8))]
@@ -95,7 +90,7 @@ def seen(client):
     mounts = {**client.read("sys/mounts").data, **client.read("sys/auth").data}
     found["mounts"] = {path: [m[name] for name in ("type", "uuid", "accessor", "description", "local")]
                        for path, m in mounts.items() if m["type"] != "agent_registry"}
-    return without_client_ids(found)
+    return found
 
 
 def holds(expected, found):

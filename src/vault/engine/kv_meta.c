@@ -156,10 +156,11 @@ struct json *kv_author_describe(struct arena *a, const struct json *author)
     const struct json *operation = author->first, *name = operation->next, *entity = name->next;
     struct json *o = json_obj(a);
     json_set_cstr(o, "actor", json_str(a, name->text));
-    if (entity) {
-        json_set_cstr(o, "client_id", json_str(a, entity->text));
+    /* An imported author without an entity has Vault's id of the client as a fourth item. */
+    if (entity)
+        json_set_cstr(o, "client_id", json_str(a, author->last->text));
+    if (entity && entity->text.n)
         json_set_cstr(o, "entity_id", json_str(a, entity->text));
-    }
     json_set_cstr(o, "operation", json_str(a, operation->text));
     return o;
 }

@@ -28,6 +28,9 @@ static inline bool import_was_read(const struct import *im, size_t i)
     return im->was_read[i / 8] & 1u << i % 8;
 }
 
+/* core.c. The mount has the path sys/, and the whole source as its storage. */
+int import_core(const struct import_mount *all);
+
 /* mount_table.c */
 /* The entries of a table such as "mounts" and of its local twin, as an array in im->arena. */
 int import_table(struct import *im, const char *name, struct json **ret);

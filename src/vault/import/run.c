@@ -63,6 +63,8 @@ static int run_importers(struct import *im)
  * advances *i past them. Deeper names are not shown, because some are hashes of secrets. */
 static int omit_directory(struct import *im, const struct import_mount *m, size_t *i)
 {
+    const bool is_orphan =
+        slice_eq_str(m->storage, "auth/") || slice_eq_str(m->storage, "logical/");
     struct slice path;
     size_t begin, end = *i + 1, count = 0;
     int r = source_path(im->job.source, *i, &path);
@@ -78,8 +80,9 @@ static int omit_directory(struct import *im, const struct import_mount *m, size_
     for (; r == 0 && *i < end; ++*i)
         count += !import_was_read(im, *i);
     if (r == 0 && !source_is_temporary(dir))
-        import_omit(m, "%s: %zu %s of a kind that is not supported",
-                    (const char *)dir.p + m->storage.n, count, count == 1 ? "record" : "records");
+        import_omit(m, "%s: %zu %s of %s", (const char *)dir.p + m->storage.n, count,
+                    count == 1 ? "record" : "records",
+                    is_orphan ? "a mount that was removed" : "a kind that is not supported");
     return r;
 }
 
@@ -110,12 +113,12 @@ static int omit_lockouts(struct import *im, const struct import_mount *m)
     return r;
 }
 
-/* What lies outside of all mounts is Vault's own bookkeeping, or was left by a removed mount. */
 static int omit_the_rest(struct import *im)
 {
-    const struct import_mount namespaces = {im, SLICE_LIT("namespaces/"), SLICE_LIT("namespaces/")};
+    static const char *const outside[] = {"namespaces/", "core/", "auth/", "logical/"};
+    const struct import_mount all = {im, SLICE_LIT("sys/"), SLICE_LIT("")};
     const struct import_mount *system = import_mount_at(im, SLICE_LIT("sys/"));
-    int r = import_ignore(system, "counters/");
+    int r = import_ignore(system, "counters/") ?: import_core(&all);
 
     for (size_t i = 0; r == 0 && i < im->nmounts; i++)
         if (im->mounts[i].auth && im->mounts[i].imported)
@@ -123,7 +126,10 @@ static int omit_the_rest(struct import *im)
     /* The auth methods go first, because the records of auth/token/ lie within those of sys/. */
     for (size_t i = im->nmounts; r == 0 && i-- > 0;)
         r = omit_unread(im, &im->mounts[i].m);
-    return r < 0 ? r : omit_unread(im, &namespaces);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(outside); i++)
+        r = omit_unread(im,
+                        &(struct import_mount){im, slice_str(outside[i]), slice_str(outside[i])});
+    return r < 0 ? r : omit_unread(im, &all);
 }
 
 int import_run(const struct import_job *job, struct err *e)

@@ -3,16 +3,16 @@
 #include "base/clock.h"
 #include "vault/import/source/proto.h"
 
-/* Newer releases of Vault say who made a change: 1 display name, 2 operation, 3 entity id. The
- * result has the form of kv_author, or is NULL. */
+/* Newer releases of Vault say who made a change: 1 display name, 2 operation, 3 entity id, 4 client
+ * id. The result has the form of kv_author, or is NULL. */
 static const struct json *read_author(struct arena *a, struct slice message)
 {
-    struct proto_field f[4];
+    struct proto_field f[5];
 
     if (!message.n || proto_fields(message, f, ARRAY_LEN(f)) < 0)
         return NULL;
-    struct slice parts[] = {f[2].bytes, f[1].bytes, f[3].bytes};
-    return json_strs(a, parts, parts[2].n ? 3 : 2);
+    struct slice parts[] = {f[2].bytes, f[1].bytes, f[3].bytes, f[4].bytes};
+    return json_strs(a, parts, parts[2].n ? 3 : parts[3].n ? 4 : 2);
 }
 
 static int read_version(struct arena *a, struct slice entry, struct kv_version *ret)

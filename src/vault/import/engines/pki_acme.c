@@ -151,7 +151,9 @@ static int import_order(struct import_record *record, struct slice account_id, s
         .not_after_s = seconds_of(o, "cert-expiry"),
     };
     if (!order.serial.n || !identifiers)
-        return 0;
+        return order.expires_s > acme_now_s(rq)
+                   ? import_omit_record(record, ACCOUNTS, "the order is not finished")
+                   : 0;
     r = acme_account_get(&rq->view, account_id, &account);
     if (r < 0)
         return r == -ENOENT ? import_omit_record(record, ACCOUNTS, "its account is missing") : r;

@@ -1,0 +1,84 @@
+/* core: imports the settings that Vault keeps outside its mounts. */
+#include "vault/import/import_internal.h"
+#include "vault/import/objects.h"
+#include "vault/raft/node.h"
+
+/* The route exists only with Raft storage, to which any other can be migrated later. */
+static int import_autopilot(struct import_record *record)
+{
+    static const struct member members[] = {
+        {"cleanup_dead_servers", MEMBER_BOOL},
+        {"last_contact_threshold", MEMBER_TEXT},
+        {"dead_server_last_contact_threshold", MEMBER_TEXT},
+        {"server_stabilization_time", MEMBER_TEXT},
+        {"max_trailing_logs", MEMBER_INT},
+        {"min_quorum", MEMBER_INT},
+        {"disable_upgrade_migration", MEMBER_BOOL},
+        {NULL},
+    };
+    struct request *rq = record->rq;
+    struct json *all = NULL, *given = json_obj(rq->arena);
+    struct autopilot_conf checked;
+    int r = import_members(record, "", members, &all);
+
+    if (r != 0)
+        return r;
+    json_each (setting, all) /* Zero stands for the default. */
+        if (!member_is_empty(setting) && !slice_eq_str(setting->text, "0s"))
+            json_set(given, setting->key, json_clone(rq->arena, setting));
+    return view_put_json(&rq->root, SLICE_LIT(AUTOPILOT_PATH), given)
+               ?: autopilot_conf_load(rq, &checked);
+}
+
+/* Vault keeps the PGP-encrypted shares outside its barrier. The context is their path. */
+static int import_backup(struct import_record *record)
+{
+    static const struct member members[] = {{"nonce", MEMBER_TEXT}, {"keys", MEMBER_MAP}, {NULL}};
+    struct json *backup = NULL;
+
+    record->key = *(const struct slice *)record->ctx;
+    int r = source_get(record->mount->import->job.source, record->rq->arena, record->key,
+                       &record->value);
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    r = import_members(record, "", members, &backup)
+            ?: view_put_json(&record->rq->root, record->key, backup);
+    return r < 0 ? r : import_ignore(record->mount, (const char *)record->key.p);
+}
+
+int import_core(const struct import_mount *all)
+{
+    /* The keys, which are replaced, the salts of removed audit devices, and Vault's own notes. */
+    static const char *const ignored[] = {"audit/",
+                                          "core/canary-keyring",
+                                          "core/cluster/",
+                                          "core/hsm/",
+                                          "core/index-header-hmac-key",
+                                          "core/initialize-lock",
+                                          "core/keyring",
+                                          "core/leader/",
+                                          "core/lock",
+                                          "core/login/",
+                                          "core/master",
+                                          "core/raft/autopilot/state",
+                                          "core/raft/tls",
+                                          "core/recovery-config",
+                                          "core/root-key",
+                                          "core/seal-",
+                                          "core/shamir-kek",
+                                          "core/sscGenCounter",
+                                          "core/upgrade/",
+                                          "core/versions/",
+                                          "core/wrapping/",
+                                          "core/recovery-key",
+                                          "raftchunking/"};
+    struct slice backups[] = {SLICE_LIT("core/unseal-keys-backup"),
+                              SLICE_LIT("core/recovery-keys-backup")};
+    int r = import_one(all, "core/raft/autopilot/configuration", import_autopilot, NULL);
+
+    for (size_t i = 0; r >= 0 && i < ARRAY_LEN(backups); i++)
+        r = import_once(all, import_backup, &backups[i]);
+    for (size_t i = 0; r >= 0 && i < ARRAY_LEN(ignored); i++)
+        r = import_ignore(all, ignored[i]);
+    return r;
+}
