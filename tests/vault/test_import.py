@@ -203,7 +203,7 @@ def test_a_damaged_snapshot_leaves_nothing(new, source, snapshot):
 
 
 def test_sources_that_cannot_be_used_are_explained(new, source, tmp_path):
-    refused(new, Source(seal="awskms").write_snapshot(tmp_path / "s"), [],
+    refused(new, Source(seal="gcpckms").write_snapshot(tmp_path / "s"), [],
             "cannot reach your databases or the other nodes, migrate that to key shares with vault operator unseal -migrate")
     refused(new, tmp_path, [], "is no data directory of Vault")
     refused(new, tmp_path / "absent", [], "No such file")

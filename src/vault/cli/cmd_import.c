@@ -240,10 +240,26 @@ static int read_source(struct command *c)
     return r < 0 ? r : source_seal_read(c->source, &c->keys.seal, &c->e);
 }
 
+/* As in a migration, a disabled block names the old seal. */
+static int open_service(struct command *c)
+{
+    static const atomic_bool never;
+    const struct seal_type *type = c->keys.seal.type;
+    const struct seal_conf *block =
+        c->conf.disabled_seal.type == type ? &c->conf.disabled_seal : &c->conf.seal;
+
+    if (type && block->type != type)
+        return err_set(&c->e, ERR_CONFIG,
+                       "the source is sealed by \"%s\"; copy its seal block into the settings, "
+                       "with disabled = \"true\" if the new server is not to use it",
+                       type->name);
+    return type ? auto_seal_new(block, &never, &c->keys.service, &c->e) : 0;
+}
+
 static int open_keys(struct command *c)
 {
     struct share_set shares = {0};
-    int r = offline_read_shares(c->cli, c->keys.seal.threshold, &shares, &c->e);
+    int r = open_service(c) ?: offline_read_shares(c->cli, c->keys.seal.threshold, &shares, &c->e);
 
     if (r == 0)
         r = source_keys_open(&c->keys, c->source, &shares, &c->e);

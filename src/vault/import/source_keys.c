@@ -2,6 +2,7 @@
 
 #include "base/base64.h"
 #include "base/hex.h"
+#include "crypto/digest.h"
 #include "crypto/locked.h"
 #include "vault/import/source/proto.h"
 #include "vault/store/keyring.h"
@@ -17,6 +18,8 @@ static void cleanup_arena(struct arena *a)
 
 static int damaged(struct err *e, int r, const char *path)
 {
+    if (r == ERR_UNAVAILABLE) /* The seal's service has said why. */
+        return r;
     if (r != ERR_DATA_DAMAGED && r != ERR_MALFORMED && r != -ENOENT)
         return err_set(e, r, "read %s of the source", path);
     return err_set(e, ERR_DATA_DAMAGED, "the source is damaged: %s %s", path,
@@ -39,18 +42,24 @@ int source_seal_read(struct source *s, struct source_seal *ret, struct err *e)
     if (r < 0)
         return damaged(e, r, "core/seal-config");
     struct slice type = json_get_str(o, "type");
-    if (type.n && !slice_eq_str(type, "shamir"))
+    const struct seal_type *row = seal_type_find(type);
+    if (type.n && !slice_eq_str(type, "shamir") && !(row && row->decrypt))
         return err_set(e, ERR_FORMAT,
                        "the source is sealed by \"%.*s\", and recovery keys cannot open it; start "
                        "Vault on a copy where it cannot reach your databases or the other nodes, "
                        "migrate that to key shares with vault operator unseal -migrate, and "
                        "import the copy",
                        (int)type.n, (const char *)type.p);
+    if (row)
+        r = source_get(s, &a, SLICE_LIT("core/recovery-config"), &text)
+                ?: json_parse_object(&a, text, &o, NULL);
+    if (r < 0)
+        return damaged(e, r, "core/recovery-config");
     int64_t shares = json_get_i64(o, "secret_shares", 0);
     int64_t threshold = json_get_i64(o, "secret_threshold", 0);
     if (threshold < 1 || threshold > shares || shares > SHARE_SET_MAX)
         return damaged(e, ERR_DATA_DAMAGED, "core/seal-config");
-    *ret = (struct source_seal){(unsigned)shares, (unsigned)threshold};
+    *ret = (struct source_seal){(unsigned)shares, (unsigned)threshold, row};
     return 0;
 }
 
@@ -63,10 +72,11 @@ static struct slice share_text(uint8_t *line, size_t n)
         if (line[i])
             line[kept++] = line[i];
     struct slice text = slice_trim(slice_of(line, kept), " \t\r\n\xef\xbb\xbf\xff\xfe");
-    const uint8_t *colon =
-        slice_starts(text, SLICE_LIT("Unseal Key")) || slice_starts(text, SLICE_LIT("Key "))
-            ? memchr(text.p, ':', text.n)
-            : NULL;
+    const uint8_t *colon = slice_starts(text, SLICE_LIT("Unseal Key")) ||
+                                   slice_starts(text, SLICE_LIT("Recovery Key")) ||
+                                   slice_starts(text, SLICE_LIT("Key "))
+                               ? memchr(text.p, ':', text.n)
+                               : NULL;
     return slice_trim(colon ? slice_skip(text, (size_t)(colon - text.p) + 1) : text, " \t\"");
 }
 
@@ -121,15 +131,42 @@ static struct aead *cipher_of(const uint8_t *key)
     return aead_new(AEAD_AES_256_GCM, slice_of(key, SEAL_KEY_BYTES));
 }
 
-/* What the seal encrypts is a protobuf message with the ciphertext in field 1. */
-static int open_blob(const uint8_t *key, struct arena *a, struct slice blob, struct slice *ret)
+static int ask_service(struct auto_seal *seal, struct arena *a, struct slice ciphertext,
+                       struct slice *ret, struct err *e)
 {
-    struct aead *cipher = cipher_of(key);
-    struct proto_field f[2];
-    int r = proto_fields(blob, f, ARRAY_LEN(f));
+    if (seal->type->decrypt(seal->self, a, ciphertext, ret, e) == 0)
+        return 0;
+    err_wrap(e, ERR_UNAVAILABLE, "decrypt the source's keys with seal \"%s\" (%s)",
+             seal->type->name, auto_seal_describe(seal));
+    return ERR_UNAVAILABLE;
+}
 
-    if (r == 0)
-        r = open_gcm(cipher, a, SLICE_EMPTY, f[1].bytes, ret);
+/* What the seal encrypts is a protobuf message. A cloud's service has encrypted only a key, under
+ * which the ciphertext is. Only ERR_UNAVAILABLE sets e. */
+static int open_blob(const struct source_keys *k, struct arena *a, struct slice blob,
+                     struct slice *ret, struct err *e)
+{
+    enum { CIPHERTEXT = 1, NONCE = 2, KEY_INFO = 5, WRAPPED_KEY = 5 };
+    struct proto_field f[KEY_INFO + 1], info[WRAPPED_KEY + 1];
+    struct slice key = slice_of(k->unseal_key, SEAL_KEY_BYTES);
+    int r = proto_fields(blob, f, ARRAY_LEN(f))
+                ?: proto_fields(f[KEY_INFO].bytes, info, ARRAY_LEN(info));
+
+    if (r != 0 || !f[CIPHERTEXT].bytes.n)
+        return ERR_DATA_DAMAGED;
+    struct slice sealed = f[CIPHERTEXT].bytes;
+    if (k->service && !info[WRAPPED_KEY].bytes.n)
+        return ask_service(k->service, a, sealed, ret, e);
+    if (k->service) {
+        uint8_t *both = arena_alloc(a, AEAD_NONCE_BYTES + sealed.n);
+        r = both ? ask_service(k->service, a, info[WRAPPED_KEY].bytes, &key, e) : -ENOMEM;
+        if (r != 0 || key.n != SEAL_KEY_BYTES || f[NONCE].bytes.n != AEAD_NONCE_BYTES)
+            return r ?: ERR_DATA_DAMAGED;
+        memcpy(mempcpy(both, f[NONCE].bytes.p, AEAD_NONCE_BYTES), sealed.p, sealed.n);
+        sealed = slice_of(both, AEAD_NONCE_BYTES + sealed.n);
+    }
+    struct aead *cipher = cipher_of(key.p);
+    r = open_gcm(cipher, a, SLICE_EMPTY, sealed, ret);
     aead_free(cipher);
     return r;
 }
@@ -168,8 +205,8 @@ static int open_root(const struct source_keys *k, struct source *s, struct arena
         return 1;
     }
     if (r == 0)
-        r = open_blob(k->unseal_key, a, text, &text);
-    if (r == ERR_DATA_DAMAGED)
+        r = open_blob(k, a, text, &text, e);
+    if (r == ERR_DATA_DAMAGED && !k->service)
         return wrong_shares(e);
     if (r == 0)
         r = json_parse(a, text, &keys, NULL);
@@ -253,11 +290,25 @@ static int check_sums(const struct source_keys *k, struct source *s, struct aren
     struct slice sums, sealed;
 
     source_sums(s, &sums, &sealed);
-    if (!sums.n || (open_blob(k->unseal_key, a, sealed, &sealed) == 0 && has_lines(sealed, sums)))
-        return 0;
+    const int r = sums.n ? open_blob(k, a, sealed, &sealed, e) : 0;
+    if (r == ERR_UNAVAILABLE || (r == 0 && has_lines(sealed, sums)))
+        return r;
     return err_set(e, ERR_DATA_DAMAGED,
                    "the snapshot was changed after Vault wrote it: SHA256SUMS does not match "
                    "SHA256SUMS.sealed");
+}
+
+/* The recovery shares become the new server's shares, so wrong ones must not pass. */
+static int check_recovery_key(const struct source_keys *k, struct source *s, struct arena *a,
+                              struct err *e)
+{
+    static const char path[] = "core/recovery-key";
+    struct slice key;
+    const int r = source_get(s, a, SLICE_LIT(path), &key) ?: open_blob(k, a, key, &key, e);
+
+    if (r < 0)
+        return damaged(e, r, path);
+    return crypto_equal(key, slice_of(k->unseal_key, SEAL_KEY_BYTES)) ? 0 : wrong_shares(e);
 }
 
 int source_keys_open(struct source_keys *k, struct source *s, const struct share_set *shares,
@@ -273,7 +324,9 @@ int source_keys_open(struct source_keys *k, struct source *s, const struct share
         return -ENOMEM;
     if (share_set_combine(shares, k->seal.threshold, k->unseal_key, &why) < 0)
         return wrong_shares(e);
-    int r = open_keyring(k, s, &a, e);
+    int r = k->service ? check_recovery_key(k, s, &a, e) : 0;
+    if (r == 0)
+        r = open_keyring(k, s, &a, e);
     return r < 0 ? r : check_sums(k, s, &a, e);
 }
 
@@ -282,6 +335,7 @@ void source_keys_deinit(struct source_keys *k)
     for (size_t i = 0; i < k->nterms; i++)
         aead_free(k->ciphers[i]);
     free(k->ciphers);
+    auto_seal_free(k->service);
     locked_free(k->terms);
     locked_free(k->unseal_key);
     arena_deinit(&k->arena);

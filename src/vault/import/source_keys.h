@@ -1,19 +1,21 @@
 /*
  * source_keys: from the old key shares to the values of a source. The shares combine to the unseal
  * key, which opens the root key, which opens the key ring, whose terms open everything else.
+ * Under an auto seal its service opens the root key, and the shares are those of the recovery key.
  */
 #ifndef VAULT_IMPORT_SOURCE_KEYS_H
 #define VAULT_IMPORT_SOURCE_KEYS_H
 
 #include "vault/import/import.h"
 #include "vault/import/source/source.h"
-#include "vault/seal/shares.h"
+#include "vault/seal/auto_seal.h"
 
 struct source_seal {
     unsigned shares, threshold;
+    const struct seal_type *type; /* NULL for key shares. */
 };
 
-/* Reads core/seal-config. ERR_FORMAT: there is none, or shares cannot open this source. */
+/* Reads core/seal-config. ERR_FORMAT: there is none, or its seal is not supported. */
 int source_seal_read(struct source *s, struct source_seal *ret, struct err *e);
 
 /* Adds the share on a line: base64 or hex, perhaps as `vault operator init` printed it, with a byte
@@ -23,7 +25,9 @@ int source_share_add(struct share_set *set, uint8_t *line, size_t n);
 
 struct source_keys {
     struct source_seal seal;
-    uint8_t *unseal_key;       /* SEAL_KEY_BYTES of locked memory. */
+    struct auto_seal
+        *service;        /* Of seal.type. The caller opens it, and source_keys_deinit frees it. */
+    uint8_t *unseal_key; /* SEAL_KEY_BYTES of locked memory. */
     struct import_term *terms; /* Locked memory, ascending. */
     struct aead **ciphers;     /* One for each term. */
     size_t nterms;

@@ -45,6 +45,10 @@ struct seal_type {
                 struct err *e);
     int (*unwrap)(void *self, const struct wrapped_key *wrapped, uint8_t ret[SEAL_KEY_BYTES],
                   struct err *e);
+    /* For an import: decrypts, into the arena, what HashiCorp Vault got from this seal's service.
+     * NULL if Vault's use of the seal is not known. */
+    int (*decrypt)(void *self, struct arena *a, struct slice ciphertext, struct slice *ret,
+                   struct err *e);
     /* Whether two keys were wrapped by the same version of the seal's key. */
     bool (*same_version)(const struct wrapped_key *a, const struct wrapped_key *b);
     /* Keeps the seal's credentials valid. *ret_next_ms says when to call it again; 0 means never.

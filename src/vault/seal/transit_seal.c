@@ -11,6 +11,7 @@
 #include "base/percent.h"
 #include "crypto/locked.h"
 #include "http-client/http.h"
+#include "vault/core/go_text.h"
 #include "vault/seal/transit_response.h"
 
 #define CALL_TIMEOUT_MS    10000 /* A migration makes three calls, and clients wait for 60 s. */
@@ -280,17 +281,37 @@ static int transit_wrap(void *self, const uint8_t key[SEAL_KEY_BYTES], struct wr
     return r < 0 ? r : transit_response_ciphertext(c.response, ret, e);
 }
 
+static int send_decrypt(struct transit_seal *t, struct call *c, struct slice ciphertext,
+                        struct err *e)
+{
+    struct json *body = json_obj(&c->arena);
+
+    json_set_cstr(body, "ciphertext", json_str(&c->arena, ciphertext));
+    return send_call(t, c, t->decrypt, json_text(&c->arena, body), e);
+}
+
 static int transit_unwrap(void *self, const struct wrapped_key *wrapped,
                           uint8_t ret[SEAL_KEY_BYTES], struct err *e)
 {
-    struct transit_seal *t = self;
     cleanup_call struct call c;
 
     call_init(&c);
-    struct json *body = json_obj(&c.arena);
-    json_set_cstr(body, "ciphertext", json_str(&c.arena, wrapped_key_bytes(wrapped)));
-    int r = send_call(t, &c, t->decrypt, json_text(&c.arena, body), e);
+    int r = send_decrypt(self, &c, wrapped_key_bytes(wrapped), e);
     return r < 0 ? r : transit_response_plaintext(c.response, ret, e);
+}
+
+static int transit_decrypt(void *self, struct arena *a, struct slice ciphertext, struct slice *ret,
+                           struct err *e)
+{
+    cleanup_call struct call c;
+
+    call_init(&c);
+    const int r = send_decrypt(self, &c, ciphertext, e);
+    if (r == 0 &&
+        (text_base64(a, json_get_str(json_get(c.response, "data"), "plaintext"), ret) < 0 ||
+         !ret->n))
+        return err_set(e, ERR_MALFORMED, "the response has no plaintext");
+    return r;
 }
 
 /* "vault:v3" of a ciphertext. */
@@ -332,6 +353,7 @@ const struct seal_type transit_seal_type = {.name = "transit",
                                             .describe = transit_describe,
                                             .wrap = transit_wrap,
                                             .unwrap = transit_unwrap,
+                                            .decrypt = transit_decrypt,
                                             .same_version = transit_same_version,
                                             .renew = transit_renew,
                                             .swap_credentials = transit_swap_credentials};
