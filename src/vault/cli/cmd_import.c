@@ -284,7 +284,8 @@ static int fill_staging(struct command *c)
         r = open_keys(c);
     if (r < 0)
         return r;
-    struct import_job job = {c->source, &c->keys, c->vault, &c->progress, &c->omissions};
+    struct import_job job = {c->source,    &c->keys,      c->vault,
+                             &c->progress, &c->omissions, storage_scratch_dir(&c->conf)};
     r = import_run(&job, &c->e);
     progress_end_line(&c->progress);
     return r;

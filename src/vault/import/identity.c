@@ -2,12 +2,14 @@
  * identity: imports entities, groups and their aliases.
  *
  * The source keeps them in 256 buckets, and each membership at one end only. So the buckets are
- * read twice: first to learn who exists, who is in which group and which names clash, then to
- * write. Each entity and group is written once.
+ * read three times: to learn who exists, then who is in which group and which names clash, then to
+ * write. Memory holds fingerprints of the ids and names, and only those names that may clash. Each
+ * entity and group is written once.
  */
 #include "vault/import/identity.h"
 
 #include "base/clock.h"
+#include "crypto/digest.h"
 #include "vault/core/names.h"
 #include "vault/identity/restore.h"
 #include "vault/import/source/snappy.h"
@@ -16,23 +18,29 @@
 #define GROUPS        "packer/group/buckets/"
 #define LOCAL_ALIASES "packer/local-aliases/buckets/"
 
-/* About 500 bytes for each entity with an alias, and 100 for each membership. */
+/* About 60 bytes for each entity with an alias, and 16 for each membership. */
 #define SURVEY_BYTES_MAX ((size_t)4 << 30)
+
+struct membership {
+    const char *group_id;
+    const struct membership *earlier;
+};
 
 /* What other records say about an entity or a group. */
 struct member {
-    struct slice id;
-    /* The groups that an entity is in, or that are in a group. NULL if there are none. */
-    struct json *groups;
-    struct slice local_aliases; /* of an entity: its LocalAliases message */
-    const void *listed_in;      /* the last list that it was put in, to leave out repetitions */
+    uint64_t fingerprint[2]; /* Of its id, under random keys. No two of 128 bits are equal. */
+    const struct membership *groups; /* Those that an entity is in, or that are in a group. */
+    struct slice *local_aliases;     /* of an entity: its LocalAliases message, or NULL */
+    const void *listed_in; /* the last list that it was put in, to leave out repetitions */
 };
 
 struct survey {
     const struct import_mount *mount, *sys;
     struct arena arena;
-    struct map entities, groups; /* of struct member, by id */
-    struct map names;            /* the id that was the first to have a name */
+    uint64_t seeds[2][2];
+    struct buf entities, groups; /* of struct member, sorted after the first reading */
+    struct buf contested; /* Hashes of all names; after the first reading, of the repeated ones. */
+    struct map names;     /* the id that was the first to have a contested name */
     /* Vault ignores the case of names unless it finds two that differ in nothing else. */
     bool any_case;
 };
@@ -49,18 +57,39 @@ struct pass {
     const char *dir;
     const ProtobufCMessageDescriptor *type;
     int (*visit)(const struct item *item);
+    void (*finish)(struct survey *s);
 };
 
 /*
  * Names.
  */
 
-/* The id that has the name within the scope, which is id itself if nobody had it before. NULL if
+static int by_hash(const void *a, const void *b)
+{
+    const uint64_t *x = a, *y = b;
+
+    return *x < *y ? -1 : *x > *y;
+}
+
+static uint64_t hash_of_name(const struct item *item, struct slice accessor, struct slice name)
+{
+    const struct survey *s = item->survey;
+
+    return siphash13(s->seeds[0], accessor) ^
+           siphash13(s->seeds[1], arena_lower(item->rq->arena, name));
+}
+
+/* The id that has the name within the scope, which is the item's if nobody had it before. NULL if
  * there is no memory. */
 static const struct slice *claim(const struct item *item, const char *scope, struct slice accessor,
-                                 struct slice name, struct slice id)
+                                 struct slice name)
 {
     struct survey *s = item->survey;
+    const uint64_t hash = s->contested.n ? hash_of_name(item, accessor, name) : 0;
+
+    if (!s->contested.n ||
+        !bsearch(&hash, s->contested.p, s->contested.n / sizeof hash, sizeof hash, by_hash))
+        return &item->id;
     struct slice head = arena_fmt(item->rq->arena, "%s %.*s ", scope, SLICE_ARG(accessor));
     uint8_t *both = arena_alloc(item->rq->arena, head.n + name.n);
 
@@ -75,20 +104,21 @@ static const struct slice *claim(const struct item *item, const char *scope, str
         return owner;
     key.p = arena_dup(&s->arena, key.p, key.n);
     owner = arena_alloc(&s->arena, sizeof *owner);
-    if (!key.p || !owner)
+    const void *id = arena_dup(&s->arena, item->id.p, item->id.n);
+    if (!key.p || !owner || !id)
         return NULL;
-    *owner = id;
+    *owner = slice_of(id, item->id.n);
     map_put(&s->names, key, owner);
     return owner;
 }
 
-/* Whether the name, in any case, belongs to the member. */
+/* Whether the name, in any case, belongs to the item. */
 static bool claim_any_case(const struct item *item, const char *scope, ProtobufCBinaryData accessor,
-                           ProtobufCBinaryData name, const struct member *m)
+                           ProtobufCBinaryData name)
 {
     const struct slice *owner =
-        claim(item, scope, pb_slice(accessor), arena_lower(item->rq->arena, pb_slice(name)), m->id);
-    bool own = owner && slice_eq(*owner, m->id);
+        claim(item, scope, pb_slice(accessor), arena_lower(item->rq->arena, pb_slice(name)));
+    bool own = owner && slice_eq(*owner, item->id);
 
     item->survey->any_case &= own;
     return own;
@@ -100,18 +130,102 @@ static bool claim_any_case(const struct item *item, const char *scope, ProtobufC
 
 static const ProtobufCBinaryData no_accessor;
 
-static struct member *add_member(const struct item *item, struct map *map)
+static int by_fingerprint(const void *a, const void *b)
 {
-    struct arena *a = &item->survey->arena;
-    struct member *m = arena_alloc(a, sizeof *m);
-    void *id = arena_dup(a, item->id.p, item->id.n);
+    const struct member *x = a, *y = b;
 
-    if (!m || !id)
-        return NULL;
-    *m = (struct member){.id = slice_of(id, item->id.n)};
-    map_put(map, m->id, m);
-    return m;
+    return by_hash(x->fingerprint, y->fingerprint)
+               ?: by_hash(x->fingerprint + 1, y->fingerprint + 1);
 }
+
+static struct member member_of(const struct survey *s, struct slice id)
+{
+    return (struct member){{siphash13(s->seeds[0], id), siphash13(s->seeds[1], id)}};
+}
+
+static struct member *find_member(const struct survey *s, const struct buf *members,
+                                  struct slice id)
+{
+    const struct member wanted = member_of(s, id);
+
+    return members->n ? bsearch(&wanted, members->p, members->n / sizeof wanted, sizeof wanted,
+                                by_fingerprint)
+                      : NULL;
+}
+
+static int count_name(const struct item *item, ProtobufCBinaryData accessor,
+                      ProtobufCBinaryData name)
+{
+    const uint64_t hash = hash_of_name(item, pb_slice(accessor), pb_slice(name));
+
+    return buf_append(&item->survey->contested, &hash, sizeof hash);
+}
+
+static int count_aliases(const struct item *item, Vaultidentity__Alias *const *aliases, size_t n)
+{
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < n; i++)
+        r = count_name(item, aliases[i]->mount_accessor, aliases[i]->name);
+    return r;
+}
+
+static int count_member(const struct item *item, struct buf *members, ProtobufCBinaryData namespace,
+                        ProtobufCBinaryData name)
+{
+    const struct member one = member_of(item->survey, item->id);
+
+    if (!import_in_root(pb_slice(namespace)))
+        return 0;
+    return buf_append(members, &one, sizeof one) ?: count_name(item, no_accessor, name);
+}
+
+static int count_entity(const struct item *item)
+{
+    const Vaultidentity__Entity *e = item->message;
+
+    return count_member(item, &item->survey->entities, e->namespace_id, e->name)
+               ?: count_aliases(item, e->aliases, e->n_aliases);
+}
+
+static int count_local_aliases(const struct item *item)
+{
+    const Vaultidentity__LocalAliases *local = item->message;
+
+    return count_aliases(item, local->aliases, local->n_aliases);
+}
+
+static int count_group(const struct item *item)
+{
+    const Vaultidentity__Group *g = item->message;
+
+    return count_member(item, &item->survey->groups, g->namespace_id, g->name)
+               ?: count_aliases(item, &g->alias, g->alias != NULL);
+}
+
+static void sort(struct buf *items, size_t size, int (*compare)(const void *a, const void *b))
+{
+    if (items->n)
+        qsort(items->p, items->n / size, size, compare);
+}
+
+static void finish_counting(struct survey *s)
+{
+    uint64_t *hashes = (void *)s->contested.p;
+    size_t repeated = 0;
+
+    sort(&s->entities, sizeof(struct member), by_fingerprint);
+    sort(&s->groups, sizeof(struct member), by_fingerprint);
+    sort(&s->contested, sizeof *hashes, by_hash);
+    for (size_t i = 1; i < s->contested.n / sizeof *hashes; i++)
+        if (hashes[i] == hashes[i - 1])
+            hashes[repeated++] = hashes[i];
+    s->contested.n = repeated * sizeof *hashes;
+}
+
+/*
+ * The second reading.
+ */
 
 static int survey_entity(const struct item *item)
 {
@@ -119,27 +233,26 @@ static int survey_entity(const struct item *item)
 
     if (!import_in_root(pb_slice(e->namespace_id)))
         return 0;
-    const struct member *m = add_member(item, &item->survey->entities);
-    if (!m)
-        return -ENOMEM;
-    claim_any_case(item, "entity", no_accessor, e->name, m);
+    claim_any_case(item, "entity", no_accessor, e->name);
     for (size_t i = 0; i < e->n_aliases; i++)
-        claim_any_case(item, "alias", e->aliases[i]->mount_accessor, e->aliases[i]->name, m);
+        claim_any_case(item, "alias", e->aliases[i]->mount_accessor, e->aliases[i]->name);
     return 0;
 }
 
 static int survey_local_aliases(const struct item *item)
 {
     const Vaultidentity__LocalAliases *local = item->message;
-    struct member *m = map_get(&item->survey->entities, item->id);
+    struct member *m = find_member(item->survey, &item->survey->entities, item->id);
 
     if (!m)
         return 0;
-    m->local_aliases =
+    m->local_aliases = arena_alloc(&item->survey->arena, sizeof *m->local_aliases);
+    if (!m->local_aliases)
+        return -ENOMEM;
+    *m->local_aliases =
         slice_of(arena_dup(&item->survey->arena, item->bytes.p, item->bytes.n), item->bytes.n);
     for (size_t i = 0; i < local->n_aliases; i++)
-        claim_any_case(item, "alias", local->aliases[i]->mount_accessor, local->aliases[i]->name,
-                       m);
+        claim_any_case(item, "alias", local->aliases[i]->mount_accessor, local->aliases[i]->name);
     return 0;
 }
 
@@ -149,27 +262,24 @@ static int survey_group(const struct item *item)
 
     if (!import_in_root(pb_slice(g->namespace_id)))
         return 0;
-    const struct member *m = add_member(item, &item->survey->groups);
-    if (!m)
-        return -ENOMEM;
-    claim_any_case(item, "group", no_accessor, g->name, m);
+    claim_any_case(item, "group", no_accessor, g->name);
     if (g->alias)
-        claim_any_case(item, "group-alias", g->alias->mount_accessor, g->alias->name, m);
+        claim_any_case(item, "group-alias", g->alias->mount_accessor, g->alias->name);
     return 0;
 }
 
 /* Notes the group in each of those with these ids, unless they are gone. */
-static void note_group(struct survey *s, const struct member *group, const struct map *map,
+static void note_group(struct survey *s, const char *group_id, const struct buf *members,
                        const ProtobufCBinaryData *ids, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        struct member *m = map_get(map, pb_slice(ids[i]));
-        if (!m || (m->groups && slice_eq(m->groups->last->text, group->id)))
+        struct member *m = find_member(s, members, pb_slice(ids[i]));
+        if (!m || (m->groups && m->groups->group_id == group_id))
             continue;
-        struct json *id = json_str(&s->arena, group->id);
-        if (id && !m->groups)
-            m->groups = json_arr(&s->arena);
-        json_add(m->groups, id);
+        const struct membership next = {group_id, m->groups};
+        struct membership *kept = arena_alloc(&s->arena, sizeof next);
+        if (kept)
+            m->groups = memcpy(kept, &next, sizeof next);
     }
 }
 
@@ -177,17 +287,17 @@ static int survey_memberships(const struct item *item)
 {
     const Vaultidentity__Group *g = item->message;
     struct survey *s = item->survey;
-    const struct member *group = map_get(&s->groups, item->id);
+    const char *id = arena_dup(&s->arena, item->id.p, item->id.n);
 
-    if (!group)
+    if (!find_member(s, &s->groups, item->id))
         return 0;
-    note_group(s, group, &s->entities, g->entity_ids, g->n_entity_ids);
-    note_group(s, group, &s->groups, g->parent_ids, g->n_parent_ids);
+    note_group(s, id, &s->entities, g->entity_ids, g->n_entity_ids);
+    note_group(s, id, &s->groups, g->parent_ids, g->n_parent_ids);
     return 0;
 }
 
 /*
- * The second reading.
+ * The third reading.
  */
 
 struct json *import_strings(struct arena *a, const ProtobufCBinaryData *items, size_t n)
@@ -232,14 +342,14 @@ static struct json *new_object(struct request *rq, struct slice id, struct slice
 }
 
 /* Names are unique here whatever their case, so the later of two gets its id appended. */
-static struct slice unique_name(const struct item *item, const char *kind, ProtobufCBinaryData name,
-                                const struct member *m)
+static struct slice unique_name(const struct item *item, const char *kind, ProtobufCBinaryData name)
 {
     struct slice old = pb_slice(name);
 
-    if (claim_any_case(item, kind, no_accessor, name, m))
+    if (claim_any_case(item, kind, no_accessor, name))
         return old;
-    struct slice unique = arena_fmt(item->rq->arena, "%.*s-%.*s", SLICE_ARG(old), SLICE_ARG(m->id));
+    struct slice unique =
+        arena_fmt(item->rq->arena, "%.*s-%.*s", SLICE_ARG(old), SLICE_ARG(item->id));
     import_omit(item->survey->mount, "%s %.*s is renamed to %.*s, because another has its name",
                 kind, SLICE_ARG(old), SLICE_ARG(unique));
     return unique;
@@ -268,20 +378,19 @@ static int set_policies(const struct item *item, const char *kind, struct json *
 
 /* NULL if the alias is left out, because another has exactly its name at its mount. */
 static struct json *alias_of(const struct item *item, const char *scope,
-                             const Vaultidentity__Alias *alias, const struct member *m)
+                             const Vaultidentity__Alias *alias)
 {
     struct arena *a = item->rq->arena;
     struct slice id = pb_slice(alias->id), accessor = pb_slice(alias->mount_accessor);
-    /* Where case is ignored, the first reading has found that no two names are equal. */
-    const struct slice *owner = item->survey->any_case
-                                    ? &m->id
-                                    : claim(item, scope, accessor, pb_slice(alias->name), m->id);
+    /* Where case is ignored, the second reading has found that no two names are equal. */
+    const struct slice *owner =
+        item->survey->any_case ? &item->id : claim(item, scope, accessor, pb_slice(alias->name));
 
     if (!owner)
         return NULL;
-    if (!slice_eq(*owner, m->id) || !identity_id_valid(id)) {
+    if (!slice_eq(*owner, item->id) || !identity_id_valid(id)) {
         import_omit(item->survey->mount, "alias %.*s of %.*s: logins with its name belong to %.*s",
-                    SLICE_ARG(id), SLICE_ARG(m->id), SLICE_ARG(*owner));
+                    SLICE_ARG(id), SLICE_ARG(item->id), SLICE_ARG(*owner));
         return NULL;
     }
     struct json *o =
@@ -303,24 +412,38 @@ static struct json *aliases_of(const struct item *item, const Vaultidentity__Ent
     struct arena *a = item->rq->arena;
     struct json *list = json_arr(a);
     const Vaultidentity__LocalAliases *local =
-        (void *)pb_unpack(&vaultidentity__local_aliases__descriptor, a, m->local_aliases);
+        (void *)pb_unpack(&vaultidentity__local_aliases__descriptor, a,
+                          m->local_aliases ? *m->local_aliases : SLICE_EMPTY);
 
     for (size_t i = 0; i < e->n_aliases; i++)
-        json_add(list, alias_of(item, "exact-alias", e->aliases[i], m));
+        json_add(list, alias_of(item, "exact-alias", e->aliases[i]));
     for (size_t i = 0; local && i < local->n_aliases; i++)
-        json_add(list, alias_of(item, "exact-alias", local->aliases[i], m));
+        json_add(list, alias_of(item, "exact-alias", local->aliases[i]));
     return list;
+}
+
+static struct json *groups_of(struct arena *a, const struct member *member)
+{
+    size_t n = 0;
+
+    for (const struct membership *it = member->groups; it; it = it->earlier)
+        n++;
+    struct slice *ids = arena_alloc(a, n * sizeof *ids);
+    size_t at = n;
+    for (const struct membership *it = member->groups; ids && it; it = it->earlier)
+        ids[--at] = slice_str(it->group_id);
+    return ids ? json_strs(a, ids, n) : NULL;
 }
 
 static int write_entity(const struct item *item)
 {
     const Vaultidentity__Entity *e = item->message;
-    const struct member *m = map_get(&item->survey->entities, item->id);
+    const struct member *m = find_member(item->survey, &item->survey->entities, item->id);
     struct arena *a = item->rq->arena;
 
     if (!m)
         return 0;
-    struct json *o = new_object(item->rq, m->id, unique_name(item, "entity", e->name, m),
+    struct json *o = new_object(item->rq, item->id, unique_name(item, "entity", e->name),
                                 e->created, e->updated);
     set_pairs(a, o, "metadata", e->metadata, e->n_metadata);
     json_set_cstr(o, "disabled", json_bool(a, e->disabled));
@@ -328,7 +451,7 @@ static int write_entity(const struct item *item)
     if (e->n_merged_ids)
         json_set_cstr(o, "merged_entity_ids", import_strings(a, e->merged_ids, e->n_merged_ids));
     if (m->groups)
-        json_set_cstr(o, "group_ids", json_clone(a, m->groups));
+        json_set_cstr(o, "group_ids", groups_of(a, m));
     int r = set_policies(item, "entity", o, e->policies, e->n_policies);
     if (r == 0)
         r = identity_restore_entity(item->rq, o, item->survey->any_case);
@@ -336,17 +459,18 @@ static int write_entity(const struct item *item)
 }
 
 /* Lists those of the ids that exist, each once, unless there are none. */
-static void set_members(struct arena *a, struct json *o, const char *name, const struct map *map,
-                        const struct member *group, const ProtobufCBinaryData *ids, size_t n)
+static void set_members(const struct survey *s, struct arena *a, struct json *o, const char *name,
+                        const struct buf *members, const struct member *group,
+                        const ProtobufCBinaryData *ids, size_t n)
 {
     struct json *list = json_arr(a);
 
     for (size_t i = 0; i < n; i++) {
-        struct member *m = map_get(map, pb_slice(ids[i]));
+        struct member *m = find_member(s, members, pb_slice(ids[i]));
         if (!m || m->listed_in == group)
             continue;
         m->listed_in = group;
-        json_add(list, json_str(a, m->id));
+        json_add(list, json_str(a, pb_slice(ids[i])));
     }
     if (list && list->n)
         json_set_cstr(o, name, list);
@@ -356,22 +480,22 @@ static int write_group(const struct item *item)
 {
     const Vaultidentity__Group *g = item->message;
     struct survey *s = item->survey;
-    const struct member *m = map_get(&s->groups, item->id);
+    const struct member *m = find_member(s, &s->groups, item->id);
     struct arena *a = item->rq->arena;
 
     if (!m)
         return 0;
     struct json *o =
-        new_object(item->rq, m->id, unique_name(item, "group", g->name, m), g->created, g->updated);
+        new_object(item->rq, item->id, unique_name(item, "group", g->name), g->created, g->updated);
     set_pairs(a, o, "metadata", g->metadata, g->n_metadata);
     json_set_cstr(o, "type", json_str(a, g->type.len ? pb_slice(g->type) : SLICE_LIT("internal")));
     json_set_cstr(o, "modify_index", json_i64(a, g->modify_index));
-    set_members(a, o, "member_entity_ids", &s->entities, m, g->entity_ids, g->n_entity_ids);
-    set_members(a, o, "parent_group_ids", &s->groups, m, g->parent_ids, g->n_parent_ids);
+    set_members(s, a, o, "member_entity_ids", &s->entities, m, g->entity_ids, g->n_entity_ids);
+    set_members(s, a, o, "parent_group_ids", &s->groups, m, g->parent_ids, g->n_parent_ids);
     if (m->groups)
-        json_set_cstr(o, "member_group_ids", json_clone(a, m->groups));
+        json_set_cstr(o, "member_group_ids", groups_of(a, m));
     if (g->alias)
-        json_set_cstr(o, "alias", alias_of(item, "exact-group-alias", g->alias, m));
+        json_set_cstr(o, "alias", alias_of(item, "exact-group-alias", g->alias));
     int r = g->n_policies ? set_policies(item, "group", o, g->policies, g->n_policies) : 0;
     return r < 0 ? r : identity_restore_group(item->rq, o, s->any_case);
 }
@@ -439,6 +563,9 @@ static int read_bucket(struct import_record *record)
 static int import_buckets(const struct import_mount *m, const struct import_mount *sys)
 {
     static const struct pass passes[] = {
+        {ENTITIES, &vaultidentity__entity__descriptor, count_entity},
+        {LOCAL_ALIASES, &vaultidentity__local_aliases__descriptor, count_local_aliases},
+        {GROUPS, &vaultidentity__group__descriptor, count_group, finish_counting},
         {ENTITIES, &vaultidentity__entity__descriptor, survey_entity},
         {LOCAL_ALIASES, &vaultidentity__local_aliases__descriptor, survey_local_aliases},
         {GROUPS, &vaultidentity__group__descriptor, survey_group},
@@ -450,13 +577,19 @@ static int import_buckets(const struct import_mount *m, const struct import_moun
     int r = 0;
 
     arena_init(&s.arena, SURVEY_BYTES_MAX);
-    import_map_init(&s.entities);
-    import_map_init(&s.groups);
+    buf_init(&s.entities, SURVEY_BYTES_MAX);
+    buf_init(&s.groups, SURVEY_BYTES_MAX);
+    buf_init(&s.contested, SURVEY_BYTES_MAX);
+    crypto_random(s.seeds, sizeof s.seeds);
     import_map_init(&s.names);
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(passes); i++)
-        r = import_each(m, passes[i].dir, read_bucket, &(struct reading){&s, &passes[i]});
-    map_deinit(&s.entities);
-    map_deinit(&s.groups);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(passes); i++) {
+        r = import_each_in_bulk(m, passes[i].dir, read_bucket, &(struct reading){&s, &passes[i]});
+        if (passes[i].finish)
+            passes[i].finish(&s);
+    }
+    buf_deinit(&s.entities);
+    buf_deinit(&s.groups);
+    buf_deinit(&s.contested);
     map_deinit(&s.names);
     arena_deinit(&s.arena);
     return r;

@@ -53,6 +53,10 @@ int import_each(const struct import_mount *m, const char *dir, import_handler *h
 int import_each_by_name(const struct import_mount *m, const char *dir,
                         struct slice (*name_of)(struct slice value), import_handler *handler,
                         void *ctx);
+/* The same for many records that are written under hashed keys. The handler must not delete, nor
+ * read what it has written, because the writes are sorted and committed only at the end. */
+int import_each_in_bulk(const struct import_mount *m, const char *dir, import_handler *handler,
+                        void *ctx);
 /* The same for the one record at key. If there is none, the handler is not called. */
 int import_one(const struct import_mount *m, const char *key, import_handler *handler, void *ctx);
 /* Calls the handler once, without a record, for what has to be written in any case. */

@@ -1,6 +1,9 @@
 /* records: the functions of import.h, with which importers read the source and write our store. */
 #include "vault/import/import_internal.h"
 
+#include "vault/core/scratch.h"
+#include "vault/store/bulk.h"
+
 /* A batch is committed when its request has used this much. LMDB holds a page for each of its
  * records in memory until then. */
 #define BATCH_BYTES   (4u << 20)
@@ -242,6 +245,47 @@ int import_each(const struct import_mount *m, const char *dir, import_handler *h
 
     while (r == 0 && v.next < v.end)
         r = commit(&v, run_batch);
+    return r;
+}
+
+static int add_to_bulk(struct visit *v, struct bulk *bulk)
+{
+    struct import *im = v->mount->import;
+    struct request rq = {0};
+    struct arena a;
+
+    assert(!im->in_handler);
+    arena_init(&a, REQUEST_ARENA_BYTES);
+    int r = vault_internal_begin(im->job.vault, &a, &rq);
+    if (r == 0) {
+        r = run_batch(&rq, v) ?: arena_failed(&a) ? -ENOMEM : bulk_add(bulk, rq.root.txn);
+        (void)vault_internal_end(&rq, ERR_CANCELED);
+    }
+    arena_reset_wipe(&a);
+    arena_deinit(&a);
+    return r
+               ?: progress_step(im->job.progress, "Imported", im->nread,
+                                source_count(im->job.source));
+}
+
+int import_each_in_bulk(const struct import_mount *m, const char *dir, import_handler *handler,
+                        void *ctx)
+{
+    const struct import_job *job = &m->import->job;
+    cleanup_free char *path = path_in(m, slice_str(dir));
+    struct visit v = {m, handler, ctx, .dir_bytes = strlen(path)};
+    const int fd = scratch_file(job->scratch_dir, m->import->e);
+    uint64_t done = 0;
+
+    if (fd < 0)
+        return fd;
+    struct bulk *bulk = bulk_new(fd);
+    int r = source_range(job->source, slice_str(path), &v.next, &v.end);
+    while (r == 0 && v.next < v.end)
+        r = add_to_bulk(&v, bulk);
+    while (r == 0 && (r = bulk_commit(bulk, job->vault->store, &done)) > 0)
+        r = progress_step(job->progress, "Stored", done, 0);
+    bulk_free(bulk);
     return r;
 }
 

@@ -11,6 +11,7 @@ struct import_job {
     struct vault *vault;       /* Sealed, and its store is empty. */
     struct progress *progress; /* May be NULL. */
     struct omissions *omissions;
+    const char *scratch_dir; /* As scratch_file takes it. */
 };
 
 /* Fills the vault's store and the list of omissions, and leaves the vault sealed. It contacts

@@ -12,6 +12,7 @@
 #include "vault/core/names.h"
 #include "vault/import/access.h"
 #include "vault/token/token_restore.h"
+#include "vault/token/token_store.h"
 #include "vault/token/ttl.h"
 
 /* About 150 bytes for each token that has children or a cubbyhole. */
@@ -460,6 +461,14 @@ static int import_cubbyhole_entry(struct import_record *record)
     return r;
 }
 
+/* All batches of tokens have to see one salt. */
+static int make_salt(struct import_record *record)
+{
+    struct slice hash;
+
+    return token_hash_new(record->rq, SLICE_LIT("any"), &hash);
+}
+
 static int import_all(struct tokens *ts)
 {
     int r = import_get(ts->mount, &ts->arena, SLICE_LIT("salt"), &ts->salt);
@@ -476,7 +485,8 @@ static int import_all(struct tokens *ts)
     if (r == 0 && ts->cubbyhole)
         r = import_each(ts->cubbyhole, "", find_cubbyhole, ts);
     if (r == 0)
-        r = import_each(ts->mount, "id/", import_token, ts);
+        r = import_once(ts->mount, make_salt, NULL)
+                ?: import_each_in_bulk(ts->mount, "id/", import_token, ts);
     if (r == 0 && ts->cubbyhole)
         r = import_each(ts->cubbyhole, "", import_cubbyhole_entry, ts);
     return r;
