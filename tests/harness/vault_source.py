@@ -1,5 +1,6 @@
 """Writes storage in the format of HashiCorp's Vault, and runs `vault operator import` and `export`."""
 import base64
+import collections
 import ctypes
 import gzip
 import hashlib
@@ -9,6 +10,7 @@ import json
 import os
 import subprocess
 import tarfile
+import uuid
 
 from harness.vault import b64, inherited_environment
 
@@ -105,6 +107,40 @@ class Source:
         entries = [(2, message((1, number), (2, message((1, created), *more)))) for number, (_, more) in versions.items()]
         self.put("logical/kv2/B/metadata/" + hashlib.sha256(name.encode()).hexdigest(),
                  message((1, name), *entries, (3, max(versions, default=0)), (5, created), (6, created), *metadata))
+
+    def put_tokens(self, count):
+        """Children of the root token with their leases and indexes. Token n is "hvs." and n in 24 digits."""
+        root = next(path for path in self.records if path.startswith("sys/token/id/")).rpartition("/")[2]
+        for n in range(count):
+            token = f"hvs.{n:024}"
+            salted = "h" + hmac.digest(SALT.encode(), token.encode(), "sha256").hex()
+            self.put(f"sys/token/id/{salted}", {
+                "type": 1, "id": token, "accessor": salted[:24], "parent": self.root_token, "policies": ["default"], "ttl": 10**18,
+                "path": "auth/token/create", "display_name": "token", "creation_time": 1700000000, "cubbyhole_id": salted[-24:]})
+            self.put(f"sys/expire/id/auth/token/create/{salted}", {
+                "lease_id": f"auth/token/create/{salted}", "client_token": token, "auth": {"lease": 10**18, "renewable": True},
+                "issue_time": "2023-11-14T22:13:20Z", "expire_time": f"2055-01-01T00:00:00.{n:09}Z"})
+            self.put(f"sys/token/accessor/{salted[1:41]}", {"token_id": token, "accessor_id": salted[:24]})
+            self.put(f"sys/token/parent/{root}/{salted}", b"")
+
+    def put_entities(self, count):
+        """Entity n is named "entity-n", has the alias "alias-n", and is in "group-m" with m = n // 1000."""
+        buckets, members = collections.defaultdict(list), collections.defaultdict(list)
+
+        def id_of(name):
+            return str(uuid.uuid3(uuid.NAMESPACE_OID, name))
+
+        def pack(directory, kind, item, content):
+            packed = message((2, message((1, item), (2, message((1, f"type.googleapis.com/identity.{kind}"), (2, content))))))
+            buckets[f"logical/identity/packer/{directory}/{hashlib.md5(item.encode()).digest()[0]}"].append(packed)
+        for n in range(count):
+            entity, alias = id_of(f"entity-{n}"), message((1, id_of(f"alias-{n}")), (4, "token_token"), (7, f"alias-{n}"))
+            pack("buckets", "Entity", entity, message((1, alias), (2, entity), (3, f"entity-{n}")))
+            members[f"group-{n // 1000}"].append((5, entity))
+        for name, entities in members.items():
+            pack("group/buckets", "Group", id_of(name), message((1, id_of(name)), (2, name), *entities))
+        for path, items in buckets.items():
+            self.put(path, b"".join(items))
 
     def state(self):
         records = (message((1, path), (2, self.records[path])) for path in sorted(self.records, key=str.encode))

@@ -14,8 +14,11 @@ import pytest
 
 import test_peer_vault_import_access as access
 import test_peer_vault_import_engines as engines
+from harness.acme import Account, Hosts, enable, new_key
+from harness.postgres import Postgres
 from harness.vault import Tls, VaultServer
 from harness.vault_source import EXPORTABLE, run_export, run_import, start_imported
+from harness.wait import until
 from originals import OriginalVault
 from test_peer_vault_import import fill, holds, seen
 
@@ -74,6 +77,78 @@ def test_access(new, old, name):
     source.requests = [r for r in source.requests if "'hvb." not in repr(r) and not r[2].startswith("sys/leases/lookup/auth/")]
     move(old, new)
     access.assert_alike(source, (old, new))
+
+
+def test_leases_outlive_a_token_whose_id_is_not_stored(new):
+    with VaultServer() as old, Postgres() as pg:
+        s = access.Source(old.start().init_and_unseal())
+        old.mount("db", "database")
+        old.policy("db", 'path "db/creds/*" { capabilities = ["read"] }')
+        s.write("db/config/pg", plugin_name="postgresql-database-plugin", allowed_roles="*",
+                connection_url=f"postgresql://owner@/postgres?host={pg.socket}")
+        s.write("db/roles/app", db_name="pg", creation_statements='CREATE ROLE "{{name}}"', default_ttl="1h", max_ttl="5h")
+        holder = s.token(policies=["db"])
+        lease = old.client.read("db/creds/app", by=holder["client_token"]).json
+        (old.dir / "tokens").write_text(old.root_token)
+        move(old, new, f"-tokens={old.dir}/tokens", "-accept-omissions")
+        c = new.client
+        assert c.read("auth/token/lookup-self", by=holder["client_token"]).status == 403
+        assert c.must(c.write("sys/leases/renew", lease_id=lease["lease_id"], increment="3h")).json["lease_duration"] == 3 * 3600
+        assert pg.has(lease["data"]["username"])
+        c.must(c.write("auth/token/revoke-accessor", accessor=holder["accessor"]))
+        until(lambda: not pg.has(lease["data"]["username"]))
+
+
+def test_renewals_keep_certificates_and_external_groups_and_aliases_stay_apart(new, old):
+    s, tls = engines.Source(old, None), old.tls
+    engines.PARTS["jwt"](s)
+    accessor = s.read("sys/auth/jwt")["accessor"]
+    group = s.write("identity/group", name="g", type="external")["id"]
+    s.write("identity/group-alias", name="g", mount_accessor=accessor, canonical_id=group)
+    by_jwt = old.client.write("auth/jwt/login", next(r[2] for r in s.requests if r[1] == "auth/jwt/login")).auth
+    twin = s.write("identity/entity-alias", name="ME", mount_accessor=accessor)["canonical_id"]
+    s.enable("cert")
+    s.write("auth/cert/certs/web", certificate=tls.ca.read_text())
+    tls.issue(tls.dir / "web.pem", tls.dir / "web.key", "web", "extendedKeyUsage=clientAuth\nsubjectKeyIdentifier=hash")
+    pem = (tls.dir / "web.pem").read_text() + (tls.dir / "web.key").read_text()
+    by_certificate = engines.CertificateClient(old, pem).write("auth/cert/login").auth
+    move(old, new)
+    c = new.client
+    c.must(engines.CertificateClient(new, pem).write("auth/token/renew-self", by=by_certificate["client_token"]))
+    c.must(c.write("auth/token/renew", token=by_jwt["client_token"]))
+    assert {twin, by_jwt["entity_id"]} <= set(c.list("identity/entity/id").data["keys"])
+    assert c.read(f"identity/group/id/{group}").data["member_entity_ids"] == [by_jwt["entity_id"]]
+
+
+def test_acme_ssh_and_identity_tokens(new):
+    with VaultServer(settings=EXPORTABLE) as old, Hosts("127.85.55.4") as hosts:
+        s = access.Source(old.start().init_and_unseal())
+        enable(old, "pki", hosts)
+        account, late, binding = Account(old, "pki").register(), Account(old, "pki", "acme", new_key()), s.write("pki/acme/new-eab")["data"]
+        certificate = account.certificate(hosts, "a.example.test")
+        old.mount("ssh", "ssh")
+        ca = s.write("ssh/config/ca", key_type="ed25519")["data"]["public_key"]
+        s.write("ssh/roles/r", key_type="ca", allow_user_certificates=True, allowed_users="ann", ttl="1h")
+        old.policy("id", 'path "identity/oidc/token/*" { capabilities = ["read"] }')
+        s.write("auth/token/roles/id", allowed_entity_aliases="ann")
+        token, issued = s.token("auth/token/create/id", policies=["id"], entity_alias="ann")["client_token"], []
+        s.write("identity/oidc/config", issuer="https://vault.example")
+        keys = {"rsa": "RS256", "ec": "ES512", "ed": "EdDSA", "unused": "ES256"}
+        for name, algorithm in keys.items():
+            s.write(f"identity/oidc/key/{name}", algorithm=algorithm, allowed_client_ids="*")
+            if name != "unused":
+                s.write(f"identity/oidc/role/{name}", key=name)
+                issued.append(old.client.read(f"identity/oidc/token/{name}", by=token).data["token"])
+        move(old, new)
+        c = new.client
+        for a in account, late:
+            a.client, a.nonce = c, None
+        assert account.revoke(certificate).status == 200 and account.certificate(hosts, "b.example.test")
+        late.register(binding)
+        assert [c.write("ssh/sign/r", public_key=ca, valid_principals=name).status for name in ("ann", "bob")] == [200, 400]
+        c.must(c.write("identity/oidc/role/unused", key="unused"))
+        issued += [c.must(c.read(f"identity/oidc/token/{name}", by=token)).data["token"] for name in keys]
+        assert [c.write("identity/oidc/introspect", token=text).json["active"] for text in issued] == [True] * 7
 
 
 @pytest.mark.parametrize("kind", ["raft", "file"])

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tarfile
@@ -10,6 +11,7 @@ import pytest
 
 from harness.ports import free_ports
 from harness.server import Server
+from harness.transit_seal import seal_block, serve_keys, wait_unsealed
 from harness.vault import VaultServer
 from harness.vault_source import run_import, start_imported
 from harness.wait import until
@@ -120,14 +122,49 @@ def test_file_storage():
             assert "do not open the source" in run_import(new, old.storage, outdated).stderr
 
 
+def on_raft(old):
+    old.storage.mkdir()
+    (port,) = free_ports(1)
+    old.listener = f'cluster_address = "127.0.0.1:{port}"'
+    old.stanza = (f'storage "raft" {{\n path = "{old.storage}"\n performance_multiplier = 1\n}}\n'
+                  f'api_addr = "{old.url}"\ncluster_addr = "https://127.0.0.1:{port}"\n')
+    return old
+
+
+@pytest.fixture(params=["transit"])
+def auto_seal(request):
+    """The text of a seal block."""
+    with VaultServer() as service:
+        yield seal_block(serve_keys(service.start().init_and_unseal(), "k"), "k")
+
+
+def test_a_source_under_an_auto_seal_with_autopilot(auto_seal, tmp_path):
+    autopilot = "sys/storage/raft/autopilot/configuration"
+    with Original() as old, VaultServer() as new:
+        old.settings += auto_seal
+        made = on_raft(old).start().client.call("PUT", "sys/init", {"recovery_shares": 3, "recovery_threshold": 2}).json
+        shares, c = made["recovery_keys"][1:], old.new_client(made["root_token"])
+        until(lambda: c.read("sys/health").status == 200, PATIENCE_S)
+        c.must(c.write(autopilot, cleanup_dead_servers=True, min_quorum=3, dead_server_last_contact_threshold="90m"))
+        snapshot = tmp_path / "backup.snap"
+        snapshot.write_bytes(c.must(c.read("sys/storage/raft/snapshot")).body)
+        new.storage_block = lambda: f'storage "raft" {{ path = "{new.storage}" }}\n'
+        assert "copy its seal block" in run_import(new, snapshot, shares).stderr
+        new.settings = re.sub(r"127.0.0.1:\d+", f"127.0.0.1:{new.port}", auto_seal)
+        assert "decrypt the source's keys with seal" in run_import(new, snapshot, shares).stderr
+        new.settings = auto_seal
+        assert "do not open the source" in run_import(new, snapshot, [shares[0], "00" * 32 + shares[1][-2:]]).stderr
+        done = run_import(new, snapshot, [f"Recovery Key 1: {share}" for share in shares])
+        assert done.returncode == 0, done
+        new.start()
+        for share in shares:
+            c.must(new.client.call("PUT", "sys/unseal", {"key": share, "migrate": True}))
+        assert wait_unsealed(new.restart()).client.read(autopilot, by=made["root_token"]).data == c.read(autopilot).data
+
+
 def test_raft_snapshot_and_directory(tmp_path):
     with Original() as old:
-        old.storage.mkdir()
-        (port,) = free_ports(1)
-        old.listener = f'cluster_address = "127.0.0.1:{port}"'
-        old.stanza = (f'storage "raft" {{\n path = "{old.storage}"\n performance_multiplier = 1\n}}\n'
-                      f'api_addr = "{old.url}"\ncluster_addr = "https://127.0.0.1:{port}"\n')
-        fill(old.start().init_and_unseal(3, 2))
+        fill(on_raft(old).start().init_and_unseal(3, 2))
         expected = seen(old.client)
         (tmp_path / "backup.snap").write_bytes(old.client.must(old.client.read("sys/storage/raft/snapshot")).body)
         assert_imports(old, tmp_path / "backup.snap", expected)

@@ -331,3 +331,34 @@ def test_the_guide_works_as_typed(source, tmp_path):
     (tmp_path / "shares.txt").write_text("\n".join(source.shares))
     (tmp_path / "vault.hcl").write_text('storage "file" { path = "data" }\nlistener "tcp" { tls_disable = true }\ndisable_mlock = true\n')
     type_page("docs/guides/vault-import.md", tmp_path)
+
+
+def test_settings_outside_the_mounts_are_kept_or_reported(source, tmp_path):
+    source.put("core/raft/autopilot/configuration", {"cleanup_dead_servers": True, "min_quorum": 3, "last_contact_threshold": "0s"})
+    source.records["core/unseal-keys-backup"] = b'{"Nonce": "n", "Keys": {"fingerprint": ["c1c0"]}}'
+    for path in "core/plugin-catalog/secret/mine", "logical/gone/a", "later/a":
+        source.put(path, {})
+    with VaultServer(settings="raw_storage_endpoint = true") as new:
+        done = run_import(new, source.write_snapshot(tmp_path / "s"), source.shares, "-accept-omissions")
+        assert [line for line in done.stdout.splitlines() if line.startswith("  ")] == [
+            "  plugin-catalog/: 1 record of a kind that is not supported", "  gone/: 1 record of a mount that was removed",
+            "  later/: 1 record of a kind that is not supported"], done
+        c = start_imported(new, source.shares[:2], source.root_token)
+        assert c.read("sys/raw/sys/raft-autopilot").data["value"] == '{"cleanup_dead_servers":true,"min_quorum":3}'
+        assert c.read("sys/rekey/backup").data["keys"] == {"fingerprint": ["c1c0"]}
+
+
+@pytest.mark.slow
+def test_tokens_and_entities_of_many_batches_are_merged(new, source, tmp_path):
+    count = 3000
+    source.put_tokens(count)
+    source.put_entities(count)
+    assert run_import(new, source.write_snapshot(tmp_path / "s"), source.shares).returncode == 0
+    c = start_imported(new, source.shares[:2], source.root_token)
+    lists = "auth/token/accessors", "sys/leases/lookup/auth/token/create", "identity/entity/id"
+    assert [len(c.list(path).data["keys"]) for path in lists] == [count + 1, count, count]
+    for n in range(0, count, 97):
+        c.must(c.read("auth/token/lookup-self", by=f"hvs.{n:024}"))
+        entity = c.write("identity/lookup/entity", alias_name=f"alias-{n}", alias_mount_accessor="token_token").data
+        group = c.read(f"identity/group/name/group-{n // 1000}").data
+        assert (entity["name"], entity["group_ids"], len(group["member_entity_ids"])) == (f"entity-{n}", [group["id"]], 1000)

@@ -320,10 +320,12 @@ static int run_step(struct exporter *x, int (*step)(struct export_record *record
     struct export_record record = {x, &rq, &a, SLICE_LIT(""), key};
 
     arena_init(&a, RECORD_ARENA_BYTES);
+    arena_set_spare(&a, REQUEST_SPARE_BYTES);
     int r = vault_internal_begin(x->job.vault, &a, &rq);
     if (r == 0) {
         r = step(&record);
         (void)vault_internal_end(&rq, ERR_CANCELED);
+        memo_release(rq.vault->memo, &rq.held);
     }
     if (arena_failed(&a))
         r = -ENOMEM;

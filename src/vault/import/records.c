@@ -256,12 +256,13 @@ static int add_to_bulk(struct visit *v, struct bulk *bulk)
 
     assert(!im->in_handler);
     arena_init(&a, REQUEST_ARENA_BYTES);
+    arena_set_spare(&a, REQUEST_SPARE_BYTES);
     int r = vault_internal_begin(im->job.vault, &a, &rq);
     if (r == 0) {
         r = run_batch(&rq, v) ?: arena_failed(&a) ? -ENOMEM : bulk_add(bulk, rq.root.txn);
         (void)vault_internal_end(&rq, ERR_CANCELED);
+        memo_release(rq.vault->memo, &rq.held);
     }
-    arena_reset_wipe(&a);
     arena_deinit(&a);
     return r
                ?: progress_step(im->job.progress, "Imported", im->nread,
