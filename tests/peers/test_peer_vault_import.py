@@ -131,9 +131,14 @@ def on_raft(old):
     return old
 
 
-@pytest.fixture(params=["transit"])
+@pytest.fixture(params=["transit", "awskms"])
 def auto_seal(request):
     """The text of a seal block."""
+    if request.param == "awskms":
+        aws = request.getfixturevalue("aws")
+        settings = {**aws.admin, "kms_key_id": aws.kms_key(), "endpoint": aws.url, "region": "us-east-1"}
+        yield 'seal "awskms" {\n' + "".join(f'{name} = "{value}"\n' for name, value in settings.items()) + "}\n"
+        return
     with VaultServer() as service:
         yield seal_block(serve_keys(service.start().init_and_unseal(), "k"), "k")
 

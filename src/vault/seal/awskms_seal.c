@@ -180,6 +180,17 @@ static int awskms_unwrap(void *self, const struct wrapped_key *wrapped, uint8_t 
     return 0;
 }
 
+static int awskms_decrypt(void *self, struct arena *a, struct slice ciphertext, struct slice *ret,
+                          struct err *e)
+{
+    struct json *response = NULL;
+    const int r = call(self, a, false, text_to_base64(a, ciphertext), &response, e);
+
+    if (r == 0 && (text_base64(a, json_get_str(response, "Plaintext"), ret) < 0 || !ret->n))
+        return err_set(e, ERR_MALFORMED, "the response of KMS has no plaintext");
+    return r;
+}
+
 static bool awskms_same_version(const struct wrapped_key *a, const struct wrapped_key *b)
 {
     return slice_eq(slice_skip(wrapped_key_bytes(a), ciphertext_length(a)),
@@ -193,5 +204,6 @@ const struct seal_type awskms_seal_type = {.name = "awskms",
                                            .describe = awskms_describe,
                                            .wrap = awskms_wrap,
                                            .unwrap = awskms_unwrap,
+                                           .decrypt = awskms_decrypt,
                                            .same_version = awskms_same_version,
                                            .swap_credentials = awskms_swap_credentials};
