@@ -89,6 +89,8 @@ static int adjust_autopilot(struct export_record *record)
     for (const struct field *f = autopilot_fields; f->name; f++)
         if (f->type == F_SECONDS && !json_get(record->json, f->name))
             export_set(record, f->name, json_cstr(record->a, f->def));
+    if (json_get_bool(record->json, "cleanup_dead_servers", false)) /* Vault goes by this copy. */
+        export_set(record, "cleanup_dead_servers_value", json_i64(record->a, 1));
     return 0;
 }
 

@@ -14,6 +14,9 @@ static int import_autopilot(struct import_record *record)
         {"max_trailing_logs", MEMBER_INT},
         {"min_quorum", MEMBER_INT},
         {"disable_upgrade_migration", MEMBER_BOOL},
+        {"cleanup_dead_servers_value", MEMBER_IGNORED},
+        {"upgrade_version_tag", MEMBER_IGNORED},
+        {"redundancy_zone_tag", MEMBER_IGNORED},
         {NULL},
     };
     struct request *rq = record->rq;
