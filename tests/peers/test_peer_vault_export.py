@@ -39,17 +39,18 @@ def new(request):
 
 
 def move(old, new, *flags):
-    """Leaves both servers running."""
+    """Leaves both servers running, and returns the report."""
     old.stop()
     directory = new.storage if isinstance(new, OriginalVault) else new.dir / "exported"
     done = run_export(old, directory, old.keys, *flags)
     assert done.returncode == 0, done.stdout + done.stderr
     if directory != new.storage:
-        done = run_import(new, directory, old.keys)
-        assert done.returncode == 0, done.stdout + done.stderr
+        back = run_import(new, directory, old.keys)
+        assert back.returncode == 0, back.stdout + back.stderr
     new.tls = old.tls
     start_imported(new, old.keys[-old.threshold:], old.root_token)
     old.start().unseal()
+    return done.stdout
 
 
 def test_mounts_and_kv(new, old):
@@ -111,17 +112,17 @@ def test_renewals_keep_certificates_and_external_groups_and_aliases_stay_apart(n
     group = s.write("identity/group", name="g", type="external")["id"]
     s.write("identity/group-alias", name="g", mount_accessor=accessor, canonical_id=group)
     by_jwt = old.client.write("auth/jwt/login", next(r[2] for r in s.requests if r[1] == "auth/jwt/login")).auth
-    twin = s.write("identity/entity-alias", name="ME", mount_accessor=accessor)["canonical_id"]
+    twins = {s.write("identity/entity-alias", name=name, mount_accessor=accessor)["canonical_id"] for name in ("you", "YOU")}
     s.enable("cert")
     s.write("auth/cert/certs/web", certificate=tls.ca.read_text())
     tls.issue(tls.dir / "web.pem", tls.dir / "web.key", "web", "extendedKeyUsage=clientAuth\nsubjectKeyIdentifier=hash")
     pem = (tls.dir / "web.pem").read_text() + (tls.dir / "web.key").read_text()
     by_certificate = engines.CertificateClient(old, pem).write("auth/cert/login").auth
-    move(old, new)
+    assert move(old, new, "-accept-omissions").count("MAY GAIN") == 1
     c = new.client
     c.must(engines.CertificateClient(new, pem).write("auth/token/renew-self", by=by_certificate["client_token"]))
     c.must(c.write("auth/token/renew", token=by_jwt["client_token"]))
-    assert {twin, by_jwt["entity_id"]} <= set(c.list("identity/entity/id").data["keys"])
+    assert twins <= set(c.list("identity/entity/id").data["keys"])
     assert c.read(f"identity/group/id/{group}").data["member_entity_ids"] == [by_jwt["entity_id"]]
 
 
@@ -151,6 +152,7 @@ def test_acme_ssh_and_identity_tokens(new):
         assert account.revoke(certificate).status == 200 and account.certificate(hosts, "b.example.test")
         late.register(binding)
         assert [c.write("ssh/sign/r", public_key=ca, valid_principals=name).status for name in ("ann", "bob")] == [200, 400]
+        c.must(c.write("identity/oidc/key/unused/rotate"))
         c.must(c.write("identity/oidc/role/unused", key="unused"))
         issued += [c.must(c.read(f"identity/oidc/token/{name}", by=token)).data["token"] for name in keys]
         assert [c.write("identity/oidc/introspect", token=text).json["active"] for text in issued] == [True] * 7

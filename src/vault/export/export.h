@@ -33,6 +33,7 @@ struct exporter {
     uint32_t term;
     struct aead *cipher;     /* Of that term, which encrypts all records. */
     struct map known_tokens; /* From hashes to ids, as C strings. */
+    struct map aliases; /* Those that were exported, by their mounts and names in lower case. */
     struct export_tally *tallies;
     struct buf buckets[PACKERS][EXPORT_BUCKETS]; /* Vault's identity records, until the end. */
 };

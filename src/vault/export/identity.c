@@ -147,6 +147,26 @@ static int set_mfa_secrets(struct export_record *record)
     return r;
 }
 
+/* Vault ignores the case of an alias, and at its first unseal would merge the entities of two that
+ * differ in nothing else. So the later one is left out. */
+static int claim_alias(struct export_record *record, const char *kind, const struct json *alias)
+{
+    struct exporter *x = record->x;
+    const struct slice name = arena_lower(record->a, json_get_str(alias, "name"));
+    const struct slice key =
+        arena_fmt(&x->arena, "%s %.*s %.*s", kind, SLICE_ARG(json_get_str(alias, "mount_accessor")),
+                  SLICE_ARG(name));
+
+    if (!key.n)
+        return -ENOMEM;
+    if (!map_put(&x->aliases, key, x))
+        return 0;
+    return export_omit(record,
+                       "alias %.*s differs from another only in case, so its logins MAY GAIN the "
+                       "rights of that one",
+                       SLICE_ARG(json_get_str(alias, "id")));
+}
+
 static int export_entity(struct export_record *record)
 {
     struct arena *a = record->a;
@@ -158,6 +178,11 @@ static int export_entity(struct export_record *record)
         return r;
     json_each (alias, json_get(record->json, "aliases")) {
         const struct mount *m = mounts_by_accessor(mounts, json_get_str(alias, "mount_accessor"));
+        const int claimed = claim_alias(record, "entity", alias);
+        if (claimed < 0)
+            return claimed;
+        if (claimed == EXPORT_OMITTED)
+            continue;
         set_namespace(a, alias);
         json_set_cstr(alias, "local", json_bool(a, m && m->local));
         json_add(m && m->local ? local : shared, json_clone(a, alias));
@@ -171,9 +196,14 @@ static int export_entity(struct export_record *record)
 
 static int export_group(struct export_record *record)
 {
-    if (!member_is_empty(json_get(record->json, "alias")))
-        set_namespace(record->a, json_get(record->json, "alias"));
-    return pack(record, PACKER_GROUPS);
+    struct json *alias = json_get(record->json, "alias");
+    const int r = member_is_empty(alias) ? EXPORT_OMITTED : claim_alias(record, "group", alias);
+
+    if (r == 0)
+        set_namespace(record->a, alias);
+    else
+        json_remove(record->json, SLICE_LIT("alias"));
+    return r < 0 ? r : pack(record, PACKER_GROUPS);
 }
 
 static int put_mfa(struct export_record *record, const char *kind,

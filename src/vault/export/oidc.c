@@ -55,7 +55,7 @@ static int add_private_half(struct export_record *record, struct json *jwk)
     return 0;
 }
 
-/* A key that was never used has no pairs. It is then due, and Vault makes them. */
+/* A key that was never used has no pairs. Vault makes them when it rotates the key. */
 static int adjust_key(struct export_record *record)
 {
     static const char *const slots[][2] = {{"signing", "signing_key"},

@@ -2,9 +2,11 @@
 
 #include "crypto/locked.h"
 #include "vault/engine/kv.h"
+#include "vault/import/access.h"
 
 /* The largest value is copied about ten times on its way into a file. */
 #define RECORD_ARENA_BYTES ((size_t)32 * STORE_VALUE_MAX)
+#define NAMES_BYTES_MAX    ((size_t)4 << 30) /* About 80 bytes for each alias. */
 #define DROP_PAGES_RECORDS 10000 /* So many keep a few megabytes of the store resident. */
 
 static const struct export_kind no_kinds[] = {{NULL}};
@@ -387,7 +389,8 @@ int export_run(const struct export_job *job, struct err *e)
     if (!seed)
         return err_set(e, -ENOMEM, "make a key");
     crypto_random(seed, EXPORT_KEY_BYTES);
-    arena_init(&x.arena, REQUEST_ARENA_BYTES);
+    arena_init(&x.arena, NAMES_BYTES_MAX);
+    import_map_init(&x.aliases);
     for (size_t p = 0; p < PACKERS; p++)
         for (size_t i = 0; i < EXPORT_BUCKETS; i++)
             buf_init(&x.buckets[p][i], STORE_VALUE_MAX);
@@ -398,6 +401,7 @@ int export_run(const struct export_job *job, struct err *e)
         for (size_t i = 0; i < EXPORT_BUCKETS; i++)
             buf_deinit(&x.buckets[p][i]);
     aead_free(x.cipher);
+    map_deinit(&x.aliases);
     map_deinit(&x.known_tokens);
     arena_reset_wipe(&x.arena);
     arena_deinit(&x.arena);
