@@ -45,7 +45,7 @@ def test_secrets_and_the_tokens_with_known_ids_come_back(old, tmp_path):
 
 def test_whatever_has_no_place_is_listed_and_stops_the_export(old, tmp_path):
     c = old.client
-    for kind in "kv", "totp", "tfstate":
+    for kind in "kv", "totp", "terraform-state":
         old.mount(kind, kind)
     for name in "x" * 300, "_a/b", "a", "b..c":
         c.must(c.write(f"kv/{name}", v=1))
@@ -60,7 +60,7 @@ def test_whatever_has_no_place_is_listed_and_stops_the_export(old, tmp_path):
             "root tokens stop working, unless -tokens names them (1)",
             *(f"data/{name}: Vault's file storage cannot hold this name" for name in ("a", "b..c", "x" * 300)),
             "later/: records that Vault has no place for (1)", "later: records that Vault has no place for (1)",
-            "the whole mount, of type tfstate: the type cannot be exported",
+            "the whole mount, of type terraform-state: the type cannot be exported",
             "key/k: Vault has no place for its setting only_on_sundays", "later/: records that Vault has no place for (2)"]
 
 

@@ -15,6 +15,7 @@ from harness.pki import Pki
 from harness.server import Server
 from harness.transit_seal import seal_block, serve_keys, wait_unsealed
 from harness.typed import type_page, types_a_page
+from harness.vault import VaultServer
 from harness.vault_source import Source, import_command, message, run_import, start_imported
 from harness.wait import until
 
@@ -299,7 +300,7 @@ def test_pages_of_etcd_shrink_for_large_values(new, source):
     with Server() as etcd:
         put_all(etcd.start().api, "/vault/", source.records)
         for i in range(40):
-            put_all(etcd.api, "/vault/", {f"logical/removed/{i}": b"x" * 1_000_000})
+            put_all(etcd.api, "/vault/", {f"sys/counters/{i}": b"x" * 1_000_000})
         assert imported(new, source, etcd.url).read("kv1/a").status == 200
 
 

@@ -87,6 +87,7 @@ static void what_is_left_out_is_listed_by_mount(void **state)
         "going/\n  the whole mount, of type kv: it was being removed or moved\n"
         "kv/\n  a//b?: the name is too long, or has an empty part\n"
         "  text: the value is too large, nested too deeply, or no JSON object\n"
+        "logical/\n  REMOVED/: 1 record of a mount that was removed\n"
         "namespaces/\n  N/: 1 record of a kind that is not supported\n"
         "rabbitmq/\n  the whole mount, of type rabbitmq: the type is not supported\n"
         "sys/\n  novel/: 2 records of a kind that is not supported\n");
