@@ -14,7 +14,7 @@ static int import_autopilot(struct import_record *record)
         {"max_trailing_logs", MEMBER_INT},
         {"min_quorum", MEMBER_INT},
         {"disable_upgrade_migration", MEMBER_BOOL},
-        {"cleanup_dead_servers_value", MEMBER_IGNORED},
+        {"cleanup_dead_servers_value", MEMBER_INT, "cleanup"},
         {"upgrade_version_tag", MEMBER_IGNORED},
         {"redundancy_zone_tag", MEMBER_IGNORED},
         {NULL},
@@ -26,6 +26,11 @@ static int import_autopilot(struct import_record *record)
 
     if (r != 0)
         return r;
+    /* Vault goes by this number, which is 1 for true and 2 for false. */
+    const int64_t cleanup = json_get_i64(all, "cleanup", 0);
+    json_remove(all, SLICE_LIT("cleanup"));
+    if (cleanup)
+        json_set_cstr(all, "cleanup_dead_servers", json_bool(rq->arena, cleanup == 1));
     json_each (setting, all) /* Zero stands for the default. */
         if (!member_is_empty(setting) && !slice_eq_str(setting->text, "0s"))
             json_set(given, setting->key, json_clone(rq->arena, setting));
