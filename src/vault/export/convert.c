@@ -119,6 +119,8 @@ static struct json *convert_value(struct arena *a, const struct member *row, con
                 return json_i64(a, (int64_t)i);
         return NULL;
     default:
+        if (row->type == MEMBER_LIST && v->kind == JSON_STR) /* One statement is stored as text. */
+            return json_strs(a, &v->text, v->text.n > 0);
         if (row->type == MEMBER_TEXT && is_number) /* Vault keeps some durations as text. */
             return json_str(a, duration_text(a, n));
         return row->type >= ARRAY_LEN(kinds) || v->kind == kinds[row->type] ? json_clone(a, v)
