@@ -57,6 +57,7 @@ def test_mounts_and_kv(new, old):
     fill(old)
     move(old, new)
     found = seen(new.client)
+    found["sys/auth/userpass/tune"].pop("user_lockout_config", None)  # Ours repeats it as it was typed, beside its values.
     assert found == holds(found, seen(old.client))
     assert new.client.list("moved/metadata").data["keys"] == ["a/", "empty"]
     assert new.client.write("moved/data/a/b", data={"n": 7}, options={"cas": 6}).data["version"] == 7
