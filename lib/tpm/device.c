@@ -73,6 +73,8 @@ static const struct {
      "a hierarchy is disabled; enable it in the firmware's settings"},
     {TPM2_RC_LOCALITY, ERR_CONFIG, "the operating system may not change this PCR; choose another"},
     {TPM2_RC_COMMAND_CODE, ERR_CONFIG, "it lacks a command for that; look for newer firmware"},
+    {TSS2_SYS_RC_GENERAL_FAILURE, ERR_CONFIG,
+     "it may be a TPM 1.2; switch it to version 2.0 in the firmware's settings"},
     {TPM2_RC_NV_SPACE, ERR_CONFIG, "its memory is full; tpm2_nvreadpublic lists what it holds"},
 };
 

@@ -123,8 +123,9 @@ int secrets_revoke_untrusted_nodes(struct fleet *f, struct err *e)
     int r = vault_call(f, "GET", "sys/leases/lookup/" POD_LOGINS "?list=true", NULL, &list, e);
     json_each (key, json_get(json_get(list, "data"), "keys")) {
         const char *name = text_copy(&f->a, slice_trim(key->text, "/"));
-        if (r == 0 && strlen(name) < key->text.n)
-            r = revoke_if_untrusted(f, name, e);
+        /* One Node's failure must not delay the others, unless vault or Kubernetes is silent. */
+        if (r != ERR_DEADLINE && strlen(name) < key->text.n)
+            r = revoke_if_untrusted(f, name, e) ?: r;
     }
     if (r < 0 && r != ERR_NOT_FOUND)
         return err_wrap(e, r, "revoke the logins of removed or suspended machines' pods");

@@ -11,8 +11,9 @@
 #define DEPOSIT_FILE RUN_DIR "/deposit.json"
 /* Each installation under a name adds a key, and no machine may fill vault. */
 #define KEYS_PER_NAME_MAX 64
-#define RECHECK_S         3600 /* vault may have been restored from an older backup. */
-#define RETRY_S           10
+/* vault may have been restored from an older backup. Each check adds to its audit log. */
+#define RECHECK_S 86400
+#define RETRY_S   10
 
 static int read_line(struct fleet *f, const char *path, const char **ret, struct err *e)
 {

@@ -16,7 +16,7 @@ int recovery_key_read(struct fleet *f, const char **ret, struct err *e);
 /* Tells the operator of an encrypted server to keep its key. */
 void recovery_key_advise(const struct fleet *f);
 
-/* Makes sure, at most once an hour, that vault has this member's key. The outcome goes only into
+/* Makes sure, at most once a day, that vault has this member's key. The outcome goes only into
  * the report, so that servers of release 0.3 do not make the agent's rounds fail. */
 void recovery_key_deposit_if_due(struct fleet *f);
 /* On an encrypted machine, it adds "recovery_key_deposited", and "recovery_key_problem". */

@@ -93,8 +93,8 @@ static int export_mounts(struct export_record *record)
 /* The salt is kept, so that a value has the same hash in old and new logs. */
 static int export_device(struct export_record *record, struct json *device)
 {
-    static const char *const own_options[] = {"chain", "auxiliary", "rotate_bytes",
-                                              "rotate_max_files", "socket_path"};
+    static const char *const own_options[] = {"chain",        "chain_per_node",   "auxiliary",
+                                              "rotate_bytes", "rotate_max_files", "socket_path"};
     const struct slice hex = json_get_str(device, "salt"), uuid = json_get_str(device, "uuid");
     uint8_t *salt = arena_alloc(record->a, hex.n / 2);
 
