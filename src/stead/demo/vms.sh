@@ -210,9 +210,14 @@ verb_release() {
 # Some hosts have /dev/kvm without the processor's support, and an ordinary kernel crawls on those.
 has_kvm() { [[ ${STEAD_VMS_ACCEL:-} != tcg && -w /dev/kvm ]] && grep -qwE 'vmx|svm' /proc/cpuinfo; }
 
+# A machine that is turned on later gets the time of those that have been running.
+emulated_time() {
+    date -u +%FT%T -d "@$(awk -v now="$EPOCHSECONDS" -v speed=$EMULATED_SPEED '{ printf "%.0f", $1 + (now - $1) * speed }' "$DIR/first-start")"
+}
+
 # Runs while the machine is on, within the keeper's namespaces and a mount namespace. It and its children hold the lock.
 power() {
-    local host processor=(-accel 'tcg,tb-size=256' -cpu 'qemu64,+rdrand,-svm')
+    local host processor=(-accel 'tcg,tb-size=256' -cpu 'qemu64,+rdrand,-svm' -rtc "base=$(emulated_time)")
     local clock=(env LD_PRELOAD="$FAKETIME_LIBRARY" FAKETIME="+0 x$EMULATED_SPEED")
     ! has_kvm || processor=(-accel kvm -cpu host) clock=()
     # libfaketime would leave its files there at each power cut.
@@ -310,6 +315,7 @@ verb_disk() {
 
 verb_start() {
     is_off || die "$NAME is on already"
+    [ -e "$DIR/first-start" ] || echo "$EPOCHSECONDS" >"$DIR/first-start"
     rm -f "$MACHINE/pid"
     (
         exec 8<"$MACHINE/address"
