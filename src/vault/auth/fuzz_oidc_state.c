@@ -1,6 +1,8 @@
 /* Any bytes as a state or a redirect URI. Only a state that was made with the key is accepted. */
 #include "vault/auth/oidc_state.h"
 
+#include "vault/core/request.h"
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
