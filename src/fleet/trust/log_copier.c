@@ -84,7 +84,8 @@ static int check_limits(const struct turn *t, const struct log_copy *c, struct e
     if (statvfs(t->dir, &fs) < 0)
         return err_set(e, -errno, "look at %s", t->dir);
     if (fs.f_bavail * fs.f_frsize < 2 * SPACE_MIN)
-        return err_say(e, -ENOSPC, "the disk of " COPIES_DIR " is nearly full");
+        return err_say(e, -ENOSPC, "the disk of " COPIES_DIR " has less than %" PRIu64 " MB free",
+                       2 * SPACE_MIN / 1000000);
     if (c->bytes >= t->run->share[c->kind])
         return err_say(e, ERR_LIMIT, "its copy has filled its share of %" PRIu64 " kB",
                        t->run->share[c->kind] / 1000);
