@@ -36,7 +36,7 @@ static const struct opt table[] = {
     OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "what runs beside etcd and vault: some of flannel, skydns, vulcand and locksmith, or none (default: all)"),
     OPT_STR("kubernetes", struct options, kubernetes, .arg = "VERSION|DIR", .bare = KUBE_VERSION, .help = "also run Kubernetes, downloaded or from a directory (alone: " KUBE_VERSION ")"),
     OPT_STR("kubernetes-source", struct options, source, .arg = "URL", .help = "a mirror of " KUBE_SOURCE),
-    OPT_LIST("kubernetes-disable", struct options, disable, .arg = "NAME,...", .help = "some of " ADDON_NAMES),
+    OPT_LIST("kubernetes-disable", struct options, disable, .arg = "NAME,...", .help = "some of " ADDON_NAMES(", ")),
     OPT_STR("vault-storage", struct options, storage, .arg = "etcd|raft", .help = "where vault keeps its data (default: etcd, or raft for a vault that has data)"),
     OPT_STR("pod-network", struct options, pod_network, .arg = "CIDR[,CIDR]", .help = "addresses for pods, of which each machine gets a /24 or a /64; one network of each family gives dual stack (default " DEFAULT_POD_NETWORK ", or a private /48 with an IPv6 --address)"),
     OPT_DURATION("cert-ttl", struct options, cert_ttl_ns, .min = 45 * NS_PER_S, .max = YEAR_S * NS_PER_S, .help = "lifetime of certificates, which are renewed after a third of it (default 216h)"),

@@ -260,7 +260,8 @@ static int run_enable(struct fleet *f, const void *options, char **args, struct 
 
 static const struct opt enable_table[] = {
     COMMON_OPTIONS,
-    OPT_LIST("disable", struct options, disable, .arg = "NAME,...", .help = "some of " ADDON_NAMES),
+    OPT_LIST("disable", struct options, disable, .arg = "NAME,...",
+             .help = "some of " ADDON_NAMES(", ")),
     OPT_END,
 };
 

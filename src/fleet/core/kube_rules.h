@@ -14,9 +14,9 @@
 #define ADDON_POD_RIGHTS "pod-security"
 #define ADDON_SUSPENSION "suspension"
 #define ADDON_VAULT      "vault-login"
-#define ADDON_NAMES                                                                                \
-    ADDON_ENCRYPTION "," ADDON_INGRESS "," ADDON_METRICS "," ADDON_POLICIES "," ADDON_POD_RIGHTS   \
-                     "," ADDON_SUSPENSION "," ADDON_VAULT
+#define ADDON_NAMES(comma)                                                                         \
+    ADDON_ENCRYPTION comma ADDON_INGRESS comma ADDON_METRICS comma ADDON_POLICIES comma            \
+        ADDON_POD_RIGHTS comma ADDON_SUSPENSION comma ADDON_VAULT
 /* A cluster of release 0.3 has this disabled, so that all its pods keep the domain skydns.local. */
 #define ADDON_DOMAIN "cluster-domain"
 /* It lacks this too. Without a class, vulcand takes no Ingress and no port from another controller.
