@@ -82,6 +82,14 @@ def test_a_vault_is_initialised_once(new_vault):
     only_one_succeeds(new_vault().start(), lambda c, i: c.write("sys/init", secret_shares=1, secret_threshold=1).status == 200)
 
 
+def test_a_recovery_token_is_made_once(new_vault):
+    server, path = new_vault().start().init_and_unseal(1, 1), "sys/generate-recovery-token"
+    server.stop()
+    server.args = ["-recovery"]
+    nonce = ok(server.start().client.write(f"{path}/attempt")).json["nonce"]
+    only_one_succeeds(server, lambda c, i: bool(c.write(f"{path}/update", key=server.keys[0], nonce=nonce).json.get("encoded_token")))
+
+
 def only_one_succeeds(server, use):
     together, done, wrong = threading.Barrier(CALLERS), [], []
 
@@ -124,6 +132,7 @@ BESIDE_THE_STORE = {
 ROUTES_OF_THE_SEAL = {
     "sys/init": test_a_vault_is_initialised_once, "sys/generate-root/update": root_token_of_a_quorum,
     "sys/rekey/update": new_shares, "sys/rekey/verify": verified_shares,
+    "sys/generate-recovery-token/update": test_a_recovery_token_is_made_once, "sys/generate-recovery-token/attempt": None,
     **dict.fromkeys(["sys/unseal", "sys/rekey/init", "sys/generate-root", "sys/generate-root/attempt", "sys/storage/raft/join",
                      "sys/rekey-recovery-key/init", "sys/rekey-recovery-key/update", "sys/rekey-recovery-key/verify"]),
 }
