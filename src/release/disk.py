@@ -227,7 +227,7 @@ def install(options: Options) -> None:
         release = manifest.decode(described)
         if options.integrity and not release.generation:
             raise Error("--integrity needs a release that was built with --encrypt")
-        content = pack_first_files(data, options) if release.generation else data
+        content: Path | bytes = pack_first_files(data, options) if release.generation else data
         (write_existing if options.target.exists() else write_new)(options, described, content, progress)
     print(f"{options.target} has the release {release.name} in slot a.")
     if release.generation:

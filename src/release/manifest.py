@@ -29,9 +29,10 @@ class Manifest:
 
 
 def encode(release: Manifest, image_sha256: str, kernel_sha256: str, events: list[dict[str, str]]) -> bytes:
-    members = {"format": FORMAT, "name": release.name, "architecture": ARCHITECTURE, "root": vars(release.root),
-               "boot": vars(release.boot), "image_sha256": image_sha256, "kernel_sha256": kernel_sha256, "events": events,
-               **({"generation": release.generation} if release.generation else {})}
+    members: dict[str, object] = {"format": FORMAT, "name": release.name, "architecture": ARCHITECTURE, "root": vars(release.root),
+                                  "boot": vars(release.boot), "image_sha256": image_sha256, "kernel_sha256": kernel_sha256, "events": events}
+    if release.generation:
+        members["generation"] = release.generation
     return json.dumps(members, indent=2).encode() + b"\n"
 
 

@@ -6,6 +6,9 @@
 #include "base/process.h"
 #include "fleet/disk/disk.h"
 
+/* The paths among the programs' arguments are joined literals. */
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma) */
+
 #define NAME        "stead-data"
 #define MAPPED      DISK_FILE("data-open")
 #define WHOLE_DISK  DISK_FILE("disk")
@@ -348,3 +351,5 @@ int disk_convert(struct fleet *f, struct err *e)
                      "--resilience=journal", PASSPHRASE, PROGRESS, DISK_DATA),
                "", e);
 }
+
+/* NOLINTEND(bugprone-suspicious-missing-comma) */

@@ -188,8 +188,9 @@ static int erase(const struct partition *boot, struct err *e)
 int slot_erase(struct fleet *f, const char *dir, enum slot slot, struct err *e)
 {
     cleanup_partition struct partition boot = {.fd = -1};
+    const int r = partition_open(f, dir, slot, IMAGE_BOOT, O_RDWR | O_EXCL, &boot, e);
 
-    return partition_open(f, dir, slot, IMAGE_BOOT, O_RDWR | O_EXCL, &boot, e) ?: erase(&boot, e);
+    return r < 0 || boot.fd < 0 ? r : erase(&boot, e);
 }
 
 int slot_write(struct fleet *f, const char *dir, enum slot slot,
