@@ -57,7 +57,10 @@ def hsm(tmp_path_factory):
 
     env["SLOT"] = run(f"softhsm2-util --init-token --free --label vault --pin {PIN} --so-pin officer").split()[-1]
     for number, label in enumerate(("aes", "twin", "twin", "rsa")):
-        run("openssl genpkey -algorithm RSA -out key" if label == "rsa" else "openssl rand -out key 32")
+        if label == "rsa":
+            run("openssl genpkey -algorithm RSA -out key")
+        else:  # softhsm2-util reads an AES key as a line of text, so a newline or a zero byte would shorten it.
+            (folder / "key").write_text(str(number) * 32)
         run(f"softhsm2-util --import key {'' if label == 'rsa' else '--aes'} --token vault --pin {PIN} --label {label} --id 0{number}")
     return env
 
