@@ -26,7 +26,7 @@ slow_tests = [
 ]
 
 if get_option('tests')
-  unit_programs = {}
+  unit_programs = {'fleet': [fleet_sim]}
   rows = []
   foreach t : unit_tests
     rows += [[t[0], t[1], executable('test_' + t[1], t[2], dependencies: [t[3], dep_cmocka], include_directories: inc),
