@@ -1,14 +1,17 @@
 /* join: a new node's side of a join, on request or again and again in the background. */
 #include "base/log.h"
 #include "crypto/locked.h"
+#include "kube/pod.h"
 #include "vault/core/outside.h"
 #include "vault/core/place.h"
+#include "vault/seal/auto_join.h"
 #include "vault/seal/join_internal.h"
 
 #define RETRY_MS     2000  /* as in Vault */
 #define REFRESH_MS   10000 /* While the shares are awaited, the target may fail or be rekeyed. */
+#define DISCOVER_MS  10000 /* Another target may be waiting to be tried. */
 #define LOG_AGAIN_NS (60 * NS_PER_S)
-#define ARENA_BYTES  (16U << 20) /* The largest response has some hundred KiB. */
+#define ARENA_BYTES  (64U << 20) /* The largest response is a list of pods. */
 #define TARGET_BYTES (1U << 20)  /* Of certificates in a request, which stay in memory. */
 #define REQUESTED    "requested" /* This key marks a target that a request has named. */
 
@@ -155,6 +158,41 @@ int join_by_shares(struct request *rq, const uint8_t root[SEAL_KEY_BYTES])
  * In the background.
  */
 
+static bool is_stopping(void *seal)
+{
+    return atomic_load(&((struct seal *)seal)->stopping);
+}
+
+/* Adds the block itself to the targets, or a copy for each pod that its auto_join finds. */
+static int add_targets(struct vault *v, struct arena *a, const struct json *block,
+                       struct json *targets, struct err *e)
+{
+    struct auto_join discovery;
+    struct json *pods = NULL;
+    bool found = false;
+
+    if (json_get_str(block, "leader_api_addr").n) {
+        json_add(targets, json_clone(a, block));
+        return 0;
+    }
+    int r = auto_join_parse(a, block, &discovery, e);
+    const struct kube_pod_request rq = {discovery.path, NULL, DISCOVER_MS, is_stopping, v->seal};
+    if (r == 0)
+        r = kube_pod_send(a, &rq, &pods, e);
+    if (r < 0)
+        return err_wrap(e, r, "list the pods");
+    json_each (pod, json_get(pods, "items")) {
+        const struct slice url = auto_join_url(a, &discovery, pod);
+        if (!url.n)
+            continue;
+        struct json *target = json_clone(a, block);
+        json_set_cstr(target, "leader_api_addr", json_str(a, url));
+        json_add(targets, target);
+        found = true;
+    }
+    return found ? 0 : err_say(e, -ENOENT, "no ready pod matches the namespace and the selectors");
+}
+
 /* Returns the milliseconds until the next round, or 0 if none is needed. */
 static unsigned try_targets(struct vault *v, bool logs)
 {
@@ -167,8 +205,12 @@ static unsigned try_targets(struct vault *v, bool logs)
     arena_init(&a, ARENA_BYTES);
     struct json *targets = parse_kept(j, &j->requested_targets, &list) ?: json_arr(&list);
     const struct json *configured = parse_kept(j, &j->configured_targets, &list);
-    json_each (target, configured)
-        json_add(targets, json_clone(&list, target));
+    json_each (block, configured) {
+        struct err e = {0};
+        if (add_targets(v, &list, block, targets, &e) < 0 && logs && !has_data)
+            log_warn("storage", "auto_join has found no node yet, and will keep trying",
+                     LOG_STR("error", e.msg));
+    }
     json_each (target, targets) {
         struct err e = {0};
         r = atomic_load(&v->seal->stopping) ? JOIN_DONE : attempt(v, &a, target, &e);
@@ -246,7 +288,7 @@ int join_retry(struct vault *v, const struct json *targets, struct err *e)
  * On request.
  */
 
-/* The caller needs no token, and so may name no file of this machine. */
+/* The caller needs no token, and so may use no file of this machine, nor the pod's account. */
 static int read_target(struct request *rq, struct json **ret)
 {
     static const char *const names[] = {"leader_api_addr", "leader_ca_cert", "leader_client_cert",
@@ -255,7 +297,9 @@ static int read_target(struct request *rq, struct json **ret)
     size_t bytes = 0;
 
     if (req_str(rq, "auto_join").n)
-        return req_fail(rq, 400, "auto_join is not supported; name a node in leader_api_addr");
+        return req_fail(rq, 400,
+                        "auto_join is not supported in a request; name a node in leader_api_addr, "
+                        "or configure retry_join");
     if (!slice_starts(address, SLICE_LIT("https://")) &&
         !slice_starts(address, SLICE_LIT("http://")))
         return req_fail(rq, 400, "leader_api_addr must be a URL such as https://vault-1:8200");

@@ -2,7 +2,7 @@ vault_sources += files('adopt.c', 'backup.c', 'config.c', 'generate_root.c', 'in
                        'rekey.c', 'rekey_verify.c', 'rotate.c', 'seal.c', 'shares.c', 'unseal.c')
 vault_sources += files('auto_seal.c', 'auto_unseal.c', 'awskms_seal.c', 'migrate.c', 'plan.c', 'recovery.c',
                        'tpm_file.c', 'tpm_seal.c', 'transit_response.c', 'transit_seal.c')
-vault_sources += files('admit.c', 'join.c', 'join_client.c', 'join_post.c', 'join_state.c', 'recovery_mode.c')
+vault_sources += files('admit.c', 'auto_join.c', 'join.c', 'join_client.c', 'join_post.c', 'join_state.c', 'recovery_mode.c')
 lib_vault_pkcs11 = static_library('vault_pkcs11', 'pkcs11_call.c', 'pkcs11_seal.c', include_directories: inc,
   dependencies: [dep_crypto, dep_json, dep_pkcs11])
 # Unit tests: [name, source]; fuzz targets the same.
@@ -13,3 +13,4 @@ vault_tests += [['pgp', files('test_pgp.c')], ['seal', files('test_seal.c')],
                 ['memory', files('test_memory.c')],
                 ['transit_response', files('test_transit_response.c')]]
 vault_fuzz += [['tpm_file', files('fuzz_tpm_file.c')], ['transit_response', files('fuzz_transit_response.c')]]
+vault_fuzz += [['auto_join', files('fuzz_auto_join.c')]]

@@ -242,7 +242,7 @@ static const struct conf_key top_keys[] = {
     {"ha_storage", V_WARN, 0},
     {"ha_backend", V_WARN, 0},
     {"seal", V_SKIP, 0},
-    {"service_registration", V_WARN, 0},
+    {"service_registration", V_SKIP, 0},
     {"plugin_directory", V_WARN, 0},
     {"log_file", V_STR, C(log_file.path)},
     {"log_rotate_bytes", V_SIZE, C(log_file.bytes)},
@@ -297,6 +297,17 @@ static void take_telemetry(struct server_conf *c, const char *file, const struct
     }
 }
 
+/* Earlier releases ignored the block, so a mistake in it stops no server. */
+static void take_registration(struct server_conf *c, const char *file, const struct json *stanza)
+{
+    struct err e = {0};
+
+    if (each_kind(c, file, stanza, conf_take_registration, &e) == 0)
+        return;
+    cleanup_free char *why = xasprintf("has no effect here: %s", e.msg);
+    conf_warn(c, file, stanza, why);
+}
+
 /* OpenBao enables a device for the block, while Vault and earlier releases start without one. */
 static int take_audit(struct server_conf *c, const char *file, const struct json *v)
 {
@@ -330,6 +341,8 @@ int server_conf_parse(struct server_conf *c, const char *name, struct slice text
             r = each_kind(c, name, v, conf_take_seal, e);
         else if (r == 0 && slice_eq_str(v->key, "telemetry"))
             take_telemetry(c, name, v);
+        else if (r == 0 && slice_eq_str(v->key, "service_registration"))
+            take_registration(c, name, v);
         else if (r == 0 && slice_eq_str(v->key, "audit") && v->n)
             r = take_audit(c, name, v);
     }

@@ -55,6 +55,10 @@ struct server_conf {
         const char *path; /* NULL: none */
         int64_t bytes, age_s, files;
     } log_file;
+    struct {
+        bool enabled;
+        const char *namespace, *pod;
+    } registration;
     struct lockout_rules lockout[LOCKOUT_METHODS];
     unsigned lockout_said[LOCKOUT_METHODS]; /* a bit for each key said of the method, not of all */
     struct seal_conf seal, disabled_seal;

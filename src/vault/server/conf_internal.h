@@ -54,6 +54,10 @@ int conf_check_advertised(struct server_conf *c, struct err *e);
 int conf_take_raft(struct server_conf *c, const char *file, const struct json *kind, struct err *e);
 int conf_check_cluster(struct server_conf *c, struct err *e);
 
+/* conf_registration.c: one service_registration block, with the variables that override it. */
+int conf_take_registration(struct server_conf *c, const char *file, const struct json *kind,
+                           struct err *e);
+
 /* conf_seal.c: one seal block; the variables of the environment, after all files; and the blocks'
  * types for sys/config/state/sanitized. */
 int conf_take_seal(struct server_conf *c, const char *file, const struct json *kind, struct err *e);

@@ -1,4 +1,6 @@
 /* conf_raft: the settings of storage "raft", and the addresses at which nodes reach each other. */
+#include "kube/pod.h"
+#include "vault/seal/auto_join.h"
 #include "vault/server/conf_internal.h"
 
 #define TRAILING_LOGS 10000 /* as in Vault */
@@ -36,10 +38,32 @@ static bool is_join_key(struct slice key)
     return false;
 }
 
+static bool is_auto_join_key(struct slice key)
+{
+    return slice_eq_str(key, "auto_join") || slice_eq_str(key, "auto_join_scheme") ||
+           slice_eq_str(key, "auto_join_port");
+}
+
+static int check_target(struct server_conf *c, const struct json *block, struct err *e)
+{
+    const struct slice address = json_get_str(block, "leader_api_addr");
+    struct auto_join discovery;
+    struct slice server;
+
+    if (!address.n && block->kind == JSON_OBJ)
+        return auto_join_parse(&c->arena, block, &discovery, e)
+                   ?: kube_pod_server(&c->arena, &server, e);
+    if (slice_starts(address, SLICE_LIT("https://")) || slice_starts(address, SLICE_LIT("http://")))
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "retry_join needs a leader_api_addr such as \"https://vault-1:8200\"");
+}
+
 static void take_retry_join(struct server_conf *c, const char *file, const struct json *block)
 {
     struct slice address = json_get_str(block, "leader_api_addr");
     struct json *list;
+    struct err e = {0};
 
     /* Vault's storages get each setting as text, so it takes the blocks as a string of JSON too. */
     if (block->kind == JSON_STR && json_parse(&c->arena, block->text, &list, NULL) == 0 &&
@@ -56,17 +80,13 @@ static void take_retry_join(struct server_conf *c, const char *file, const struc
                           file, block->line));
         return;
     }
-    if (!slice_starts(address, SLICE_LIT("https://")) &&
-        !slice_starts(address, SLICE_LIT("http://"))) {
-        c->join_mistake = json_fmt(&c->arena,
-                                   "%s: line %u: retry_join needs a leader_api_addr such as "
-                                   "\"https://vault-1:8200\"; auto_join is not supported",
-                                   file, block->line);
+    if (check_target(c, block, &e) < 0) {
+        c->join_mistake = json_fmt(&c->arena, "%s: line %u: %s", file, block->line, e.msg);
         json_add(c->warnings, c->join_mistake);
         return;
     }
     json_each (v, block)
-        if (!is_join_key(v->key) || v->kind != JSON_STR)
+        if (is_auto_join_key(v->key) ? address.n > 0 : !is_join_key(v->key) || v->kind != JSON_STR)
             conf_warn(c, file, v, "has no effect here");
     json_add(c->retry_join, json_clone(&c->arena, block));
 }

@@ -30,6 +30,7 @@
 #include "vault/server/heap.h"
 #include "vault/server/rotations.h"
 #include "vault/server/server_main.h"
+#include "vault/server/registration.h"
 #include "vault/server/storage.h"
 #include "vault/server/unix_listener.h"
 #include "vault/sys/loggers.h"
@@ -99,6 +100,7 @@ struct daemon {
     struct link *link; /* NULL unless the nodes talk to each other. */
     struct front *front;
     struct io_server *io;
+    struct registration *registration;
     struct served served[CONF_LISTENERS_MAX];
     uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
@@ -401,19 +403,6 @@ static bool lockout_disabled(void)
     return field_bool(slice_str(getenv("VAULT_DISABLE_USER_LOCKOUT")), &said) == 0 && said;
 }
 
-static void log_storage(const struct server_conf *c)
-{
-    if (server_conf_is_etcd(c)) {
-        log_info("storage", "kept in etcd, with an encrypted copy in a temporary file",
-                 LOG_STR("path", c->etcd.prefix), LOG_STR("copy_in", storage_scratch_dir(c)));
-        return;
-    }
-    log_info("storage",
-             c->storage_path ? "kept in the embedded engine (LMDB)"
-                             : "kept in the embedded engine, in memory: gone when the server ends",
-             LOG_STR("asked_for", c->storage_type), LOG_STR("path", c->storage_path ?: ""));
-}
-
 static int open_link(struct daemon *d, struct err *e)
 {
     int r =
@@ -464,7 +453,7 @@ static int open_vault(struct daemon *d, struct err *e)
         return err_say(e, r, "%s", d->conf.cluster_addr_mistake);
     if (r < 0)
         return r;
-    log_storage(&d->conf);
+    storage_log(&d->conf);
     r = vault_new(&vc, d->storage.store, &clock_system, &d->vault, e);
     if (r < 0)
         return r;
@@ -691,11 +680,15 @@ static int start(struct daemon *d, struct err *e)
     if (r == 0 && server_conf_has_raft_node(&d->conf) && d->conf.retry_join->n &&
         !d->flags.recovery)
         r = join_retry(d->vault, d->conf.retry_join, e);
+    if (r == 0 && d->conf.registration.enabled && !d->flags.recovery)
+        r = registration_start(d->vault, d->conf.registration.namespace, d->conf.registration.pod,
+                               &d->registration, e);
     return r;
 }
 
 static void finish(struct daemon *d)
 {
+    registration_stop(d->registration);
     io_server_free(d->io);
     front_free(d->front);
     pool_free(d->pool);

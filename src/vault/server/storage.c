@@ -1,5 +1,6 @@
 #include "vault/server/storage.h"
 
+#include "base/log.h"
 #include "vault/store/size_limit.h"
 #include "vault/store/store_log.h"
 #include "vault/sys/snapshot.h"
@@ -72,4 +73,17 @@ int storage_restore(const struct server_conf *c, const char *path, uint64_t *ret
         r = storage_open(c, NULL, &s, e);
     *ret_n = shot.nrecords;
     return r < 0 ? r : storage_replace(&s, shot.records, e);
+}
+
+void storage_log(const struct server_conf *c)
+{
+    if (server_conf_is_etcd(c)) {
+        log_info("storage", "kept in etcd, with an encrypted copy in a temporary file",
+                 LOG_STR("path", c->etcd.prefix), LOG_STR("copy_in", storage_scratch_dir(c)));
+        return;
+    }
+    log_info("storage",
+             c->storage_path ? "kept in the embedded engine (LMDB)"
+                             : "kept in the embedded engine, in memory: gone when the server ends",
+             LOG_STR("asked_for", c->storage_type), LOG_STR("path", c->storage_path ?: ""));
 }

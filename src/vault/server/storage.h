@@ -31,5 +31,7 @@ const char *storage_scratch_dir(const struct server_conf *c);
 int storage_replace(struct storage *s, struct slice records, struct err *e);
 /* The same for the snapshot in a file ("-" is standard input), which is checked first. */
 int storage_restore(const struct server_conf *c, const char *path, uint64_t *ret_n, struct err *e);
+/* Logs where the data is kept. */
+void storage_log(const struct server_conf *c);
 
 #endif
