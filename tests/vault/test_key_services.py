@@ -184,9 +184,25 @@ def test_credentials_are_found(new_vault, aws, tmp_path, source):
 
 
 @slow
-def test_without_credentials_nobody_is_asked(new_vault, aws):
+def test_without_credentials_a_new_server_does_not_start(new_vault, aws):
     v = new_vault(settings=awskms(aws, "k", access_key=None, secret_key=None), env={**aws.env, "AWS_EC2_METADATA_SERVICE_ENDPOINT": aws.url})
-    assert "found no credentials" in init_error(v) and not aws.calls
+    assert "found no credentials" in refusal(v, v.settings) and not aws.calls
+
+
+@pytest.mark.parametrize("text", [pkcs11(lib="/nowhere.so"), pkcs11(mechanism="0x1085"), block("awskms"), disabled(block("awskms")),
+                                  block("awskms", kms_key_id="k", endpoint="http://127.0.0.1:1", access_key="a", secret_key="s")], ids=itertools.count())
+def test_shares_go_on_working_beside_a_block_that_0_3_ignored(new_vault, text):
+    v = initialize(new_vault(env={"AWS_EC2_METADATA_DISABLED": "true"}).start())
+    assert has_data(restart(v, text).unseal()) and status(v).items() >= {"type": "shamir", "recovery_seal": False}.items()
+    nonce = v.client.write("sys/rekey/init", secret_shares=3, secret_threshold=2).json["nonce"]
+    v.keys = [v.client.write("sys/rekey/update", key=key, nonce=nonce) for key in v.keys[:2]][-1].json["keys"]
+    assert has_data(restart(v, text).unseal())
+
+
+def test_a_mistake_in_the_block_of_the_stored_seal_is_named(new_vault, hsm):
+    v = initialize(new_vault(settings=pkcs11(), env=hsm).start())
+    v.stop()
+    assert "no such block" not in (said := refusal(v, pkcs11(pin=None))) and "pin are required" in said
 
 
 def migrate(v, old, new):

@@ -34,6 +34,11 @@ struct seal_setting {
 struct seal_type {
     const char *name;
     const struct seal_setting *settings; /* ends with a NULL name */
+    /* Release 0.3 ignored such a block beside storage with key shares, which must go on opening. */
+    bool was_ignored;
+    /* A new server starts only if the seal works. That does not suit an HSM, because each restart
+     * would send a wrong PIN again and soon lock the token. */
+    bool tried_at_start;
     /* Checks the settings, an object that outlives the seal, and asks no service. Calls
      * under way fail soon after *stopping is set. 0, or ERR_CONFIG. */
     int (*open)(const struct json *settings, const atomic_bool *stopping, void **ret,

@@ -199,6 +199,8 @@ static bool awskms_same_version(const struct wrapped_key *a, const struct wrappe
 
 const struct seal_type awskms_seal_type = {.name = "awskms",
                                            .settings = settings,
+                                           .was_ignored = true,
+                                           .tried_at_start = true,
                                            .open = awskms_open,
                                            .close = awskms_close,
                                            .describe = awskms_describe,

@@ -235,7 +235,7 @@ static int update(struct request *rq, struct slice share)
     if (r == 0)
         return make_token(rq, g, c.threshold);
     share_set_clear(&g->given);
-    if (r == -EINVAL && seal_has_recovery_keys(s))
+    if (r == -EINVAL && seal_uses_recovery_keys(rq))
         return req_fail(rq, 400,
                         "root generation aborted: unable to authenticate: recovery key "
                         "verification failed: %s",

@@ -128,7 +128,7 @@ int seal_check_shares(struct request *rq, const struct share_set *set, unsigned 
 
     if (r < 0)
         return r;
-    if (seal_has_recovery_keys(rq->vault->seal))
+    if (seal_uses_recovery_keys(rq))
         return recovery_check(rq, rq->vault->barrier, key, why);
     r = seal_unwrap_by_key(rq, key, root, why);
     if (r < 0)

@@ -281,6 +281,7 @@ static bool pkcs11_same_version(const struct wrapped_key *a, const struct wrappe
 
 const struct seal_type pkcs11_seal_type = {.name = "pkcs11",
                                            .settings = settings,
+                                           .was_ignored = true,
                                            .open = pkcs11_open,
                                            .close = pkcs11_close,
                                            .describe = pkcs11_describe,

@@ -32,6 +32,13 @@ bool seal_has_recovery_keys(const struct seal *s)
     return s->enabled;
 }
 
+bool seal_uses_recovery_keys(struct request *rq)
+{
+    struct seal_config stored;
+
+    return rq->vault->seal->enabled && (seal_config_load(rq, &stored) < 0 || stored.type);
+}
+
 static bool has_type(const struct auto_seal *a, const struct seal_config *stored)
 {
     return a && !strcmp(a->type->name, stored->type);
@@ -89,12 +96,24 @@ int seal_unwrap_stored(struct auto_seal *a, const struct seal_config *stored,
                    e->msg, stored->key);
 }
 
+static int try_seal(struct auto_seal *a, struct err *e)
+{
+    uint8_t probe[SEAL_KEY_BYTES];
+    struct wrapped_key wrapped;
+
+    crypto_random(probe, sizeof probe);
+    return a && a->type->tried_at_start && auto_seal_wrap(a, probe, &wrapped, e) < 0 ? ERR_CONFIG
+                                                                                     : 0;
+}
+
 static int check_storage(struct request *rq, void *ctx)
 {
     struct seal_config stored;
     struct seal_plan plan;
     int r = seal_plan_load(rq, &stored, &plan, ctx);
 
+    if (r == -ENOENT)
+        return try_seal(rq->vault->seal->enabled, ctx);
     /* A server with a damaged record starts, and its status reports the damage. */
     return r == ERR_CONFIG ? r : 0;
 }

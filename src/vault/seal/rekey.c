@@ -36,7 +36,7 @@ struct rekey *rekey_of(struct request *rq)
 /* Whether the request is about a root key that an auto seal wraps. */
 static bool is_without_shares(struct request *rq)
 {
-    return seal_has_recovery_keys(rq->vault->seal) && !rekey_is_recovery(rq);
+    return seal_uses_recovery_keys(rq) && !rekey_is_recovery(rq);
 }
 
 static void out_text(struct request *rq, const char *key, const char *text)
@@ -366,7 +366,7 @@ static int update(struct request *rq, struct slice share)
     if (r != -EINVAL)
         return r;
     return req_fail(rq, 400, "%s key verification failed: %s",
-                    seal_has_recovery_keys(s) ? "recovery" : "root", why);
+                    seal_uses_recovery_keys(rq) ? "recovery" : "root", why);
 }
 
 int rekey_with_share(struct request *rq, int (*fn)(struct request *rq, struct slice share))
@@ -387,7 +387,7 @@ int rekey_update(struct request *rq)
 
 int rekey_recovery(struct request *rq)
 {
-    if (seal_has_recovery_keys(rq->vault->seal))
+    if (seal_uses_recovery_keys(rq))
         return 0;
     return req_fail(rq, 400, "recovery rekeying not supported");
 }

@@ -34,7 +34,8 @@ int seal_configure(struct seal *s, const struct seal_conf *enabled,
 bool seal_is_automatic(const struct seal *s);
 /* Whether an auto seal is configured, so that shares are recovery keys. */
 bool seal_has_recovery_keys(const struct seal *s);
-/* 0, or ERR_CONFIG with advice if no configured seal has the type of the stored one. */
+/* 0, or ERR_CONFIG with advice if no configured seal has the type of the stored one, or if the
+ * storage is new and a seal with tried_at_start fails. */
 int seal_check_storage(struct vault *v, struct err *e);
 /* The same for the records of a snapshot (store/record.h), and an auto seal also has to unwrap
  * their root key. If they then open without a migration, that key is written to root

@@ -285,4 +285,7 @@ int rotate_config_read(struct request *rq);
 int rotate_config_write(struct request *rq);
 int key_status_read(struct request *rq);
 
+/* Whether the shares are recovery keys. They are not while a migration from them is pending. */
+bool seal_uses_recovery_keys(struct request *rq);
+
 #endif

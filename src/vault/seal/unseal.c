@@ -62,7 +62,8 @@ int seal_status(struct request *rq, struct json *obj)
     if (r < 0 && r != -ENOENT)
         return r;
     bool initialized = r == 0;
-    set_str(rq, obj, "type", slice_str(s->enabled ? s->enabled->type->name : "shamir"));
+    bool recovery = sealed ? seal_has_recovery_keys(s) : seal_uses_recovery_keys(rq);
+    set_str(rq, obj, "type", slice_str(recovery ? s->enabled->type->name : "shamir"));
     set_bool(rq, obj, "initialized", initialized);
     set_bool(rq, obj, "sealed", sealed);
     set_i64(rq, obj, "t", c.threshold);
@@ -79,8 +80,8 @@ int seal_status(struct request *rq, struct json *obj)
         set_str(rq, obj, "cluster_name", name);
         set_str(rq, obj, "cluster_id", id);
     }
-    set_bool(rq, obj, "recovery_seal", seal_has_recovery_keys(s));
-    if (initialized && seal_has_recovery_keys(s))
+    set_bool(rq, obj, "recovery_seal", recovery);
+    if (initialized && recovery)
         set_str(rq, obj, "recovery_seal_type", SLICE_LIT("shamir"));
     set_str(rq, obj, "storage_type", slice_str(conf->storage_type));
     if (raft_node_of(rq->vault))
@@ -138,6 +139,8 @@ static int check_plan(struct request *rq, struct unsealing *u)
         return req_fail(rq, 500, "node was removed from a HA cluster");
     if (r < 0)
         return r == ERR_CONFIG ? req_fail(rq, 500, "%s", e.msg) : r;
+    if (!req_bool(rq, "migrate") && !u->plan.from && u->plan.to && u->plan.to->type->was_ignored)
+        u->plan.to = NULL;
     if (!seal_sealed(rq->vault->seal) || req_bool(rq, "migrate") == seal_plan_migrates(&u->plan))
         return 0;
     if (req_bool(rq, "migrate") && may_be_migrated(rq->vault))

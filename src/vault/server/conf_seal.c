@@ -91,6 +91,20 @@ static int take_variables(struct server_conf *c, struct seal_conf *seal, struct 
     return r;
 }
 
+/* A mistake in a block that 0.3 ignored stops only a server that needs the block. */
+static void drop_if_wrong(struct server_conf *c, struct seal_conf *seal)
+{
+    static const atomic_bool never;
+    struct auto_seal *tried = NULL;
+    struct err e = {0};
+
+    if (seal->type && seal->type->was_ignored && auto_seal_new(seal, &never, &tried, &e) < 0) {
+        conf_unserved(c, json_fmt(&c->arena, "%s", e.msg));
+        *seal = (struct seal_conf){0};
+    }
+    auto_seal_free(tried);
+}
+
 int conf_seal_environment(struct server_conf *c, struct err *e)
 {
     struct slice name = slice_str(getenv("VAULT_SEAL_TYPE"));
@@ -108,7 +122,10 @@ int conf_seal_environment(struct server_conf *c, struct err *e)
         conf_unserved(
             c, json_fmt(&c->arena, "VAULT_SEAL_TYPE=%s: " UNSUPPORTED, (const char *)name.p));
     int r = take_variables(c, &c->seal, e);
-    return r < 0 ? r : take_variables(c, &c->disabled_seal, e);
+    r = r ?: take_variables(c, &c->disabled_seal, e);
+    drop_if_wrong(c, &c->seal);
+    drop_if_wrong(c, &c->disabled_seal);
+    return r;
 }
 
 static void add_sanitized(struct arena *a, struct json *list, const char *type, bool disabled)
