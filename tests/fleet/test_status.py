@@ -107,10 +107,12 @@ def test_status_shows_an_audit_log_that_cannot_be_written(fleet):
     for server in servers:
         server.sh(f"ln -sf /dev/full {log}; systemctl reload stead-vault")
     a.until("! VAULT_MAX_RETRIES=0 stead vault read sys/internal/ui/mounts")
-    assert "refuses all requests, because it cannot write its audit log" in status(a, 1)
+    # The lead first goes to each server that seems able to write.
+    a.until("(stead status || true) | grep 'refuses all requests, because it cannot write its audit log'")
+    status(a, 1)
     for server in servers:
         server.sh(f"rm {log}; systemctl reload stead-vault")
-    status(a, 0)
+    a.until("stead status")
     made.vault(a, "audit disable file")
 
 

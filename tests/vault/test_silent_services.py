@@ -1,7 +1,9 @@
 """Services that accept a connection and say nothing: whoever asks them is answered within a time limit,
 and nobody else notices."""
+import base64
 import contextlib
 import http.client
+import json
 import os
 import socket
 import struct
@@ -14,6 +16,8 @@ import pytest
 
 from harness.ports import free_port
 from harness.vault import Client, VaultServer, vault_binary
+from harness.vault_raft import by_role
+from harness.wait import until
 
 PLACES = 16      # of one service: OUTSIDE_EACH
 CONNECT_S = 10   # PG_CONNECT_MS
@@ -148,6 +152,74 @@ def test_a_silent_issuer_of_keys_has_its_time_limit(server):
         assert all(c.answer.status == 400 and c.took < 15 + SLACK_S for c in callers), callers[0].answer
 
 
+def add_mount(server, name, postgres):
+    """Each has a URL of its own, and so counts as another service."""
+    c, url = server.client, f"postgresql://u:p@127.0.0.1:{postgres.port}/{name}?sslmode=disable"
+    server.mount(name, "database")
+    c.must(c.write(f"{name}/config/c", plugin_name="postgresql-database-plugin", connection_url=url, allowed_roles="*"))
+    c.must(c.write(f"{name}/roles/r", db_name="c", creation_statements="SELECT 1", revocation_statements="DROP", default_ttl=2))
+
+
+@pytest.mark.slow
+def test_silent_mounts_delay_no_rotation_of_another(server):
+    c = server.client
+    with Postgres("no statement") as silent, Postgres("no statement") as other:
+        for name, postgres in ("a", silent), ("b", silent), ("z", silent), ("well", other):
+            add_mount(server, name, postgres)
+            c.must(c.write(f"{name}/static-roles/s", db_name="c", username="app", rotation_period=5, rotation_statements="ALTER {{password}}"))
+        silent.silent_at, passwords = b"ALTER", set()
+        until(lambda: passwords.add(c.read("well/static-creds/s").data["password"]) or len(passwords) == 3, STATEMENT_S, pause=0.2)
+        began = time.monotonic()
+        assert server.stop() == 0 and time.monotonic() - began < 5
+
+
+@pytest.mark.slow
+def test_silent_mounts_delay_no_revocation_of_another(server):
+    c = server.client
+    with Postgres("DROP") as silent, Postgres("no statement") as other:
+        for name, postgres in ("a", silent), ("b", silent), ("c", silent), ("d", silent), ("well", other):
+            add_mount(server, name, postgres)
+            for _ in range(20):
+                c.must(c.read(f"{name}/creds/r"))
+        until(lambda: c.call("LIST", "sys/leases/lookup/well/creds/r").status == 404, 2 + SLACK_S, pause=0.2)
+
+
+def ask_silent_services(node, silent):
+    """Leaves a request waiting for each kind of service."""
+    c, address = node.client, f"127.0.0.1:{silent.port}"
+    url, keys = f"http://{address}", {"access_key": "a", "secret_key": "s"}
+    for kind in "jwt", "ldap", "github", "kubernetes":
+        c.must(c.write(f"sys/auth/{kind}", type=kind))
+    node.mount("db", "database")
+    node.mount("aws", "aws")
+    add_database(node, "silent", silent)
+    c.must(c.write("auth/ldap/config", url=f"ldap://{address}", userdn="dc=x"))
+    c.must(c.write("auth/github/config", base_url=url, organization="o", organization_id=1))
+    c.must(c.write("auth/kubernetes/config", kubernetes_host=url, disable_local_ca_jwt=True))
+    c.must(c.write("auth/kubernetes/role/r", bound_service_account_names="a", bound_service_account_namespaces="n"))
+    c.must(c.write("aws/config/root", iam_endpoint=url, sts_endpoint=url, sts_region="us-east-1", **keys))
+    parts = {"alg": "RS256"}, {"kubernetes.io": {"namespace": "n", "serviceaccount": {"name": "a", "uid": "1"}}}, "signature"
+    jwt = ".".join(base64.urlsafe_b64encode(json.dumps(part).encode()).decode().rstrip("=") for part in parts)
+    writes = {"auth/jwt/config": {"jwks_url": url}, "auth/ldap/login/ann": {"password": "p"}, "auth/github/login": {"token": "t"},
+              "auth/kubernetes/login": {"role": "r", "jwt": jwt}, "aws/config/rotate-root": {},
+              "db/config/my": {"plugin_name": "mysql-database-plugin", "connection_url": f"u:p@tcp({address})/"}}
+    callers = [Caller(node, "write", *write) for write in writes.items()] + [Caller(node, "read", "db/creds/silent")]
+    until(lambda: len(silent.connections) == len(callers) or not all(caller.is_alive() for caller in callers))
+    assert not [caller.answer for caller in callers if not caller.is_alive()]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("action", ["seal", "step-down", "stop"])
+def test_no_silent_service_delays_a_handover(raft, action):
+    first, *others = raft.voters(env={"AWS_EC2_METADATA_DISABLED": "true"})
+    with Postgres("") as silent:
+        ask_silent_services(first, silent)
+        began = time.monotonic()
+        first.put("kv/a", x=1)
+        assert first.stop() == 0 if action == "stop" else first.put(f"sys/{action}")
+        assert by_role(*others)[0].get("kv/a") and time.monotonic() - began < 2 + SLACK_S
+
+
 @contextlib.contextmanager
 def unread_socket(path):
     with socket.socket(socket.AF_UNIX) as listener:
@@ -209,7 +281,7 @@ def test_output_nobody_reads_stops_no_server(tmp_path):
             while c.read("sys/mounts").status == 200:
                 assert time.monotonic() - began < 60
             began = time.monotonic()
-            assert c.read("sys/health").status == 200
+            until(lambda: c.read("sys/health").status == 474)
             assert time.monotonic() - began < SLACK_S
     finally:
         server.kill()

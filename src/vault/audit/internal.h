@@ -15,6 +15,8 @@ struct audit {
     _Atomic bool active;   /* there is a device, or there was one when it was sealed */
     _Atomic bool failing;  /* No device has taken the last entry. */
     _Atomic bool degraded; /* Some device has not taken it. */
+    _Atomic bool down;     /* The last check of health.c has confirmed that it is failing. */
+    uint64_t assumed_down_until_ns; /* Monotonic. Only that check uses it. */
     pthread_rwlock_t lock;
     /* Under the lock; entries hold it for reading while they are written. */
     struct device **devices;

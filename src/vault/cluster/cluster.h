@@ -22,7 +22,8 @@ struct cluster_node {
     char api_addr[CLUSTER_ADDRESS_MAX + 1], cluster_addr[CLUSTER_ADDRESS_MAX + 1];
     char listener[CLUSTER_ADDRESS_MAX + 1]; /* The first one. It tells apart nodes of one host. */
     bool leads, is_self;
-    uint64_t seen_ns; /* Wall clock: when it was last known to be alive. */
+    bool cannot_audit; /* It is known only with etcd. */
+    uint64_t seen_ns;  /* Wall clock: when it was last known to be alive. */
 };
 
 struct cluster_status {
@@ -70,6 +71,8 @@ void cluster_wake(struct cluster *c);
 void cluster_catch_up(struct cluster *c);
 /* Hands over once the requests under way have ended. It has no effect without HA. */
 void cluster_step_down(struct cluster *c);
+/* A node that cannot audit leaves the lead to one that can, if there is one. NULL is fine. */
+void cluster_set_cannot_audit(struct cluster *c, bool cannot);
 
 void cluster_status(struct cluster *c, struct cluster_status *ret);
 /* The unsealed nodes in the order of their addresses, in the arena; NULL if that is used up. */

@@ -31,6 +31,7 @@ struct cluster {
     bool ha_enabled, is_raft;
     void (*disconnected)(void *ctx);
     void *disconnected_ctx;
+    _Atomic bool cannot_audit;
 
     pthread_mutex_t mutex; /* It guards the rest. */
     pthread_cond_t changed;

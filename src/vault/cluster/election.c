@@ -29,6 +29,7 @@ struct election {
     struct client_stream *watch;
     int64_t revision; /* Of the state that was read last. */
     uint64_t retry_ms, logged_ns;
+    bool cannot_audit; /* As this node's key says. */
     struct err e;
 };
 
@@ -151,10 +152,35 @@ static int begin_lease(struct election *el)
         return r;
     el->lease = lease;
     lease_renewed(el, now_ns);
-    r = nodes_register(el->n, lease, &el->e);
+    r = nodes_register(el->n, lease, el->cannot_audit, &el->e);
     if (r < 0)
         resign(el, NULL);
     return r == ERR_SEALED ? 0 : r;
+}
+
+/* A failure must not keep the round from following the log, so the next round just tries again. */
+static void publish_audit(struct election *el)
+{
+    const bool cannot = el->c->cannot_audit;
+
+    if (el->lease && cannot != el->cannot_audit &&
+        nodes_register(el->n, el->lease, cannot, &(struct err){0}) == 0)
+        el->cannot_audit = cannot;
+}
+
+/* Gives a head start to the nodes that can audit, if this one cannot. Returns whether it did. Only
+ * this thread changes the list of nodes. */
+static bool give_way(struct election *el)
+{
+    const struct cluster *c = el->c;
+
+    for (size_t i = 0; c->ha_enabled && c->cannot_audit && i < c->nnodes; i++) {
+        if (c->nodes[i].is_self || c->nodes[i].cannot_audit)
+            continue;
+        el->campaign_ns = cluster_now_ns() + STEP_DOWN_NS;
+        return true;
+    }
+    return false;
 }
 
 static int keep_lease(struct election *el)
@@ -214,7 +240,7 @@ static int campaign(struct election *el, const struct etcd_state *state)
     struct position_text last;
     int64_t revision = 0;
 
-    if (state->lock_revision)
+    if (state->lock_revision && !give_way(el))
         el->campaign_ns = 0;
     if (state->lock_revision || !el->lease || cluster_now_ns() < el->campaign_ns)
         return 0;
@@ -263,6 +289,8 @@ static void lead(struct election *el, struct log_position at, const struct etcd_
         resign_deposed(el, "it has lost the lock");
     else if (state->last.index < at.index)
         resign(el, "etcd has gone back to an earlier state");
+    else if (give_way(el))
+        resign(el, "it cannot write its audit log");
     else
         compaction_start_if_due(el->n, c->term);
 }
@@ -274,6 +302,8 @@ static int run_round(struct election *el)
     struct log_position at;
     int r = keep_lease(el);
 
+    if (r == 0)
+        publish_audit(el);
     if (r == 0) /* It is read first, so that it is never ahead of the state. */
         r = store_position(c->store, &at);
     if (r == 0)

@@ -64,7 +64,7 @@ void compaction_reap(struct etcd_node *n, bool cancel);
 
 /* nodes.c */
 /* Describes this node in a key that ends with the lease. */
-int nodes_register(struct etcd_node *node, int64_t lease, struct err *e);
+int nodes_register(struct etcd_node *node, int64_t lease, bool cannot_audit, struct err *e);
 /* Replaces the cluster's nodes by those of the state. */
 void nodes_update(struct etcd_node *node, const struct etcd_state *state, int64_t own_lease);
 

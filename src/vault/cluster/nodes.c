@@ -20,17 +20,19 @@ static struct etcd_name key_of(int64_t lease)
     return etcd_name(KEY_NODES "%016" PRIx64, (uint64_t)lease);
 }
 
-static struct slice describe(const struct vault_conf *conf, struct arena *a)
+static struct slice describe(const struct vault_conf *conf, bool cannot_audit, struct arena *a)
 {
     struct cluster_node self = cluster_describe_self(conf);
     struct json *o = json_obj(a);
 
     for (size_t i = 0; i < ARRAY_LEN(members); i++)
         json_set_cstr(o, members[i].name, json_cstr(a, (char *)&self + members[i].offset));
+    if (cannot_audit)
+        json_set_cstr(o, "cannot_audit", json_bool(a, true));
     return json_text(a, o);
 }
 
-int nodes_register(struct etcd_node *node, int64_t lease, struct err *e)
+int nodes_register(struct etcd_node *node, int64_t lease, bool cannot_audit, struct err *e)
 {
     struct etcd_name key = key_of(lease);
     struct etcd_txn t = {.etcd = &node->keeper};
@@ -39,7 +41,7 @@ int nodes_register(struct etcd_node *node, int64_t lease, struct err *e)
 
     arena_init(&a, ARENA_BYTES);
     int r = barrier_encrypt(node->cluster.vault->barrier, &a, slice_str(key.text),
-                            describe(&node->cluster.vault->conf, &a), &sealed);
+                            describe(&node->cluster.vault->conf, cannot_audit, &a), &sealed);
     if (r == 0) {
         etcd_put(&t, key.text, sealed, lease);
         r = etcd_txn_run(&t, NULL, e);
@@ -66,6 +68,7 @@ static bool read_node(struct etcd_node *node, const Mvccpb__KeyValue *kv, struct
         struct slice value = json_get_str(o, members[i].name);
         (void)snprintf((char *)ret + members[i].offset, members[i].bytes, "%.*s", SLICE_ARG(value));
     }
+    ret->cannot_audit = valid && json_get_bool(o, "cannot_audit", false);
     arena_deinit(&a);
     return valid;
 }

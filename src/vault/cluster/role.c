@@ -80,6 +80,14 @@ void cluster_step_down(struct cluster *c)
     pthread_mutex_unlock(&c->mutex);
 }
 
+void cluster_set_cannot_audit(struct cluster *c, bool cannot)
+{
+    if (!c || c->cannot_audit == cannot)
+        return;
+    c->cannot_audit = cannot;
+    cluster_wake(c);
+}
+
 void cluster_catch_up(struct cluster *c)
 {
     if (c->ops->catch_up)

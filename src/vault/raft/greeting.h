@@ -10,7 +10,8 @@ struct greeting {
     uint64_t cluster_id, epoch, from, to;
     unsigned election_ticks;
     uint64_t term, applied;
-    bool low_on_space, wants_lead;
+    bool low_on_space; /* It is also set by a node that cannot audit. Another should lead. */
+    bool wants_lead;
     struct link_keys_reached keys;
     struct cluster_node node; /* leads says that it is active. */
 };

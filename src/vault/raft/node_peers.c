@@ -115,7 +115,7 @@ void peers_greet(const struct raft_peer *p, struct pack *out)
                          .node = n->description};
 
     pthread_mutex_lock(&n->cluster.mutex);
-    g.low_on_space = disk_is_low(n);
+    g.low_on_space = disk_is_low(n) || n->cluster.cannot_audit;
     g.wants_lead = n->wants_lead;
     g.node.leads = n->cluster.role == ROLE_ACTIVE;
     pthread_mutex_unlock(&n->cluster.mutex);

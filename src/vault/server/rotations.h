@@ -1,4 +1,5 @@
-/* rotations: the periodic work that cannot wait for the next minute. It is defined in vault.c. */
+/* rotations: the parts of vault_tick, and the rotations between two minutes. They are defined in
+ * vault.c. */
 #ifndef VAULT_SERVER_ROTATIONS_H
 #define VAULT_SERVER_ROTATIONS_H
 
@@ -6,8 +7,11 @@
 
 #define ROTATIONS_MS 5000 /* The shortest rotation_period of a static role. */
 
-/* Rotates the passwords of static roles that have become due. It must not run beside vault_tick,
- * which does the same and also repeats the rotations that have failed. */
-void vault_rotate_due(struct vault *v);
+/* Visits the mounts that have work, which is only rotating passwords unless a minute has passed.
+ * Then it also does the seal's work, and visits the empty path for unfinished unmounts. */
+void vault_tick_begin(struct vault *v, bool minute,
+                      void (*visit)(void *ctx, struct slice path, struct slice storage), void *ctx);
+/* Does that work, which may wait for a service. It must not run twice at a time for one mount. */
+void vault_tick_mount(struct vault *v, struct slice path, bool minute);
 
 #endif

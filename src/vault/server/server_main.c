@@ -15,7 +15,7 @@
 #include "io/server_timeouts.h"
 #include "io/tls_validity.h"
 #include "tpm/device.h"
-#include "vault/audit/audit.h"
+#include "vault/audit/health.h"
 #include "vault/cluster/link.h"
 #include "vault/core/field.h"
 #include "vault/core/outside.h"
@@ -28,7 +28,7 @@
 #include "vault/server/front.h"
 #include "vault/engine/mysql/mysql_link.h"
 #include "vault/server/heap.h"
-#include "vault/server/rotations.h"
+#include "vault/server/periodic.h"
 #include "vault/server/server_main.h"
 #include "vault/server/registration.h"
 #include "vault/server/storage.h"
@@ -39,7 +39,6 @@
 #define BODIES_MAX    (256u << 20) /* of all requests under way: eight of the largest */
 #define STOP_GRACE_MS 2000         /* answers on their way out when we are told to end */
 #define REOPEN_MS     100          /* A SIGHUP waits in such steps for the work of the last one. */
-#define TICK_MS       60000        /* periodic work of mounts */
 #define LOG_TICK_MS   5000         /* a log_file may grow so long past its bound */
 #define WORKERS       128 /* as many writes can gather in one commit; started when needed */
 
@@ -104,9 +103,9 @@ struct daemon {
     struct served served[CONF_LISTENERS_MAX];
     uv_timer_t log_tick;
     struct log_file *log_file; /* NULL: none */
-    struct chore tick, sweep, usage, reopen;
-    uint64_t ticked_ns; /* When the periodic work of all mounts last began. Monotonic. */
-    bool settled;       /* The code that starting and unsealing needed has been given back. */
+    struct periodic *periodic;
+    struct chore audit, sweep, usage, reopen;
+    bool settled; /* The code that starting and unsealing needed has been given back. */
     bool ending;
 };
 
@@ -147,17 +146,13 @@ static void chore_start(struct daemon *d, struct chore *c, void (*work)(struct d
     uv_timer_start(&c->timer, on_chore, every_ms, every_ms);
 }
 
-/* Both are one chore, so that they never rotate the same password at once. */
-static void tick(struct daemon *d)
+static void check_audit(struct daemon *d)
 {
-    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    struct vault *v = d->vault;
 
-    if ((now_ns - d->ticked_ns) / NS_PER_MS < TICK_MS - ROTATIONS_MS / 2) {
-        vault_rotate_due(d->vault);
-        return;
-    }
-    d->ticked_ns = now_ns;
-    vault_tick(d->vault);
+    if (!vault_sealed(v))
+        cluster_set_cannot_audit(v->cluster,
+                                 audit_health_check(v->audit, cluster_is_active(v->cluster)));
 }
 
 static void sweep(struct daemon *d)
@@ -201,7 +196,7 @@ static void reload_seal(struct daemon *d)
     server_conf_init(c);
     if (read_files_and_variables(d, c, &e) < 0 || seal_reload(d->vault->seal, &c->seal, &e) < 0)
         log_error("seal", "the token of the seal was not reloaded, and the old one stays",
-                  LOG_STR("error", e.msg));
+                  LOG_STR("error", c->unserved ?: e.msg));
     else
         log_info("seal", "reloaded the token of the seal");
     server_conf_deinit(c);
@@ -261,9 +256,10 @@ static void on_disconnected(void *ctx)
     front_disconnect(d->front);
     outside_end(d->vault->outside);
     seal_stop(d->vault->seal);
+    periodic_stop(d->periodic);
     pool_stop(d->pool, on_pool_closed, d);
     io_daemon_release_signals(&d->daemon);
-    uv_close((uv_handle_t *)&d->tick.timer, NULL);
+    uv_close((uv_handle_t *)&d->audit.timer, NULL);
     uv_close((uv_handle_t *)&d->sweep.timer, NULL);
     uv_close((uv_handle_t *)&d->usage.timer, NULL);
     uv_close((uv_handle_t *)&d->reopen.timer, NULL);
@@ -488,7 +484,8 @@ static int check_served(struct daemon *d, struct err *e)
         return err_set(e, ERR_CONFIG, "%s", d->conf.unserved);
     if (d->conf.audit_warning && !initialized)
         return err_set(e, ERR_CONFIG, "%s", d->conf.audit_warning);
-    return seal_check_storage(d->vault, e);
+    r = seal_check_storage(d->vault, e);
+    return r == ERR_CONFIG && d->conf.unserved ? err_say(e, r, "%s", d->conf.unserved) : r;
 }
 
 /* These tell a client which node a load balancer has chosen. */
@@ -621,8 +618,8 @@ static void catch_signals(struct daemon *d)
 {
     io_daemon_on_stop(&d->daemon, on_stop);
     io_daemon_on_signal(&d->daemon, SIGHUP, on_reload);
-    d->ticked_ns = clock_mono_ns(&clock_system);
-    chore_start(d, &d->tick, tick, ROTATIONS_MS);
+    d->periodic = periodic_start(d->vault, d->pool, &d->daemon.loop);
+    chore_start(d, &d->audit, check_audit, AUDIT_HEALTH_MS);
     chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);
     chore_start(d, &d->usage, count_usage, USAGE_TICK_MS);
     d->reopen = (struct chore){.daemon = d, .work = reopen};
@@ -692,6 +689,7 @@ static void finish(struct daemon *d)
     io_server_free(d->io);
     front_free(d->front);
     pool_free(d->pool);
+    periodic_free(d->periodic);
     vault_free(d->vault);
     storage_close(&d->storage);
     link_free(d->link);

@@ -271,6 +271,7 @@ typedef mount_work (*work_of)(const struct mount *m);
 struct tick {
     struct slice path;
     work_of work;
+    const char *type; /* Of the engine, for the log. */
 };
 
 static mount_work minute_work(const struct mount *m)
@@ -285,7 +286,7 @@ static mount_work rotation_work(const struct mount *m)
 
 static int tick_mount(struct request *rq, void *ctx)
 {
-    const struct tick *t = ctx;
+    struct tick *t = ctx;
     const struct mounts *mounts;
     int r = mounts_get(&rq->root, &mounts);
 
@@ -294,25 +295,40 @@ static int tick_mount(struct request *rq, void *ctx)
     rq->mount = mounts_at(mounts, t->path);
     if (!rq->mount || !t->work(rq->mount) || rq->mount->tainted)
         return 0;
+    t->type = rq->mount->engine->type;
     rq->path = rq->mount->path;
     rq->view = view_sub_slice(&rq->root, rq->mount->storage);
     return t->work(rq->mount)(rq);
 }
 
-static int run_ticks(struct vault *v, const struct mounts *mounts, work_of work)
+static bool does_periodic_work(struct vault *v)
 {
-    for (size_t i = 0; i < mounts_count(mounts); i++) {
-        const struct mount *m = mounts_nth(mounts, i);
-        if (!work(m))
-            continue;
-        int r = vault_internal(v, tick_mount, &(struct tick){m->path, work});
-        if (r == ERR_SEALED || r == ERR_NOT_LEADER)
-            return r;
-        if (r < 0)
-            log_warn("core", "periodic work of a mount failed", LOG_STR("type", m->engine->type),
-                     LOG_STR("error", err_text(r)));
+    return !barrier_sealed(v->barrier) && cluster_leads(v->cluster) && !recovery_mode_is_on(v);
+}
+
+static void finish_unmounts(struct vault *v)
+{
+    if (!__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST))
+        return;
+    enum write_priority earlier = write_priority_set(WRITE_ESSENTIAL);
+    mounts_finish(v);
+    write_priority_set(earlier);
+}
+
+void vault_tick_mount(struct vault *v, struct slice path, bool minute)
+{
+    struct tick t = {path, minute ? minute_work : rotation_work, ""};
+
+    if (!does_periodic_work(v))
+        return;
+    if (!path.n) {
+        finish_unmounts(v);
+        return;
     }
-    return 0;
+    const int r = vault_internal(v, tick_mount, &t);
+    if (r < 0 && r != ERR_SEALED && r != ERR_NOT_LEADER)
+        log_warn("core", "periodic work of a mount failed", LOG_STR("type", t.type),
+                 LOG_STR("error", err_text(r)));
 }
 
 static int tick_seal(struct request *rq, void *ctx)
@@ -320,40 +336,41 @@ static int tick_seal(struct request *rq, void *ctx)
     return seal_tick(rq);
 }
 
-static void tick_mounts(struct vault *v, work_of work)
+void vault_tick_begin(struct vault *v, bool minute,
+                      void (*visit)(void *ctx, struct slice path, struct slice storage), void *ctx)
 {
     struct arena a;
     struct request rq = {0};
-    const struct mounts *mounts;
+    const struct mounts *mounts = NULL;
 
+    if (!does_periodic_work(v))
+        return;
+    if (minute) {
+        (void)vault_internal(v, tick_seal, NULL);
+        visit(ctx, SLICE_LIT(""), SLICE_LIT("unmounts"));
+    }
     arena_init(&a, REQUEST_ARENA_BYTES);
     int r = vault_internal_begin(v, &a, &rq);
     if (r == 0) {
         /* Held beyond the transaction: each mount's work has one of its own. */
         r = mounts_get(&rq.root, &mounts);
         vault_internal_end(&rq, -ECANCELED);
-        if (r == 0)
-            run_ticks(v, mounts, work);
+    }
+    for (size_t i = 0; r == 0 && i < mounts_count(mounts); i++) {
+        const struct mount *m = mounts_nth(mounts, i);
+        if (minute ? minute_work(m) : rotation_work(m))
+            visit(ctx, m->path, m->storage);
     }
     memo_release(v->memo, &rq.held);
     arena_deinit(&a);
 }
 
-void vault_tick(struct vault *v)
+static void tick_at_once(void *vault, struct slice path, struct slice storage)
 {
-    if (barrier_sealed(v->barrier) || !cluster_leads(v->cluster) || recovery_mode_is_on(v))
-        return;
-    (void)vault_internal(v, tick_seal, NULL);
-    if (__atomic_exchange_n(&v->unfinished, false, __ATOMIC_SEQ_CST)) {
-        enum write_priority earlier = write_priority_set(WRITE_ESSENTIAL);
-        mounts_finish(v);
-        write_priority_set(earlier);
-    }
-    tick_mounts(v, minute_work);
+    vault_tick_mount(vault, path, true);
 }
 
-void vault_rotate_due(struct vault *v)
+void vault_tick(struct vault *v)
 {
-    if (!barrier_sealed(v->barrier) && cluster_leads(v->cluster) && !recovery_mode_is_on(v))
-        tick_mounts(v, rotation_work);
+    vault_tick_begin(v, true, tick_at_once, v);
 }

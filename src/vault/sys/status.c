@@ -1,6 +1,6 @@
 /* status: is it there, is it open, who leads, and the word that seals it. */
 #include "base/clock.h"
-#include "vault/audit/audit.h"
+#include "vault/audit/health.h"
 #include "vault/cluster/cluster.h"
 #include "vault/core/field.h"
 #include "vault/core/listener_conf.h"
@@ -82,7 +82,7 @@ static int health(struct request *rq)
         r = code(rq, "uninitcode", 501, &uninit);
     if (r == 0 && rq->vault->cluster)
         r = code(rq, "standbycode", 429, &standby);
-    if (r == 0 && rq->vault->cluster)
+    if (r == 0)
         r = code(rq, "haunhealthycode", 474, &unhealthy);
     if (r == 0 && rq->vault->cluster)
         r = code(rq, "removedcode", 530, &removed);
@@ -103,10 +103,11 @@ static int health(struct request *rq)
     if (raft_node_of(rq->vault))
         out_bool(rq, "removed_from_cluster", ha.removed);
     seal_status_redact(rq, out(rq));
+    const bool fails = ha.active ? audit_is_down(rq->vault->audit) : !ha.connected;
     rq->resp.status = !initialized                             ? uninit
                       : ha.removed                             ? removed
                       : sealed                                 ? sealed_code
-                      : !ha.active && !ha.connected            ? unhealthy
+                      : fails                                  ? unhealthy
                       : ha.active || req_bool(rq, "standbyok") ? active
                                                                : standby;
     return 0;

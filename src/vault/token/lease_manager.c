@@ -23,8 +23,8 @@
 #include "vault/token/token_store.h"
 
 #define WORKERS      8  /* revocations that wait for somebody else's database at one time */
-#define PER_MOUNT    4  /* of them for one mount: one that is down leaves the others theirs */
-#define IN_HAND_MAX  64 /* secrets waiting for workers */
+#define SHARED       4  /* Once so many are busy, the rest are kept for mounts that have none. */
+#define IN_HAND_MAX  80 /* secrets waiting for workers */
 #define IN_HAND_EACH 16 /* of them of one mount */
 #define LOOK_MAX                                                                                   \
     1024                /* due leases looked at in one round: beyond those of a mount that is slow \
@@ -173,9 +173,13 @@ static unsigned count_of_mount(const struct lease_manager *m, struct slice id, b
 
 static struct task *next_task(struct lease_manager *m)
 {
+    unsigned busy = 0;
+
+    for (size_t i = 0; i < IN_HAND_MAX; i++)
+        busy += m->tasks[i].taken;
     for (size_t i = 0; i < IN_HAND_MAX; i++) {
         struct task *t = &m->tasks[i];
-        if (t->n && !t->taken && count_of_mount(m, task_id(t), true) < PER_MOUNT)
+        if (t->n && !t->taken && (busy < SHARED || !count_of_mount(m, task_id(t), true)))
             return t;
     }
     return NULL;
