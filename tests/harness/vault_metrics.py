@@ -17,7 +17,7 @@ class Page:
         self.types, self.series = dict(types), [(m[1], dict(re.findall(LABEL, m[2] or "")), float(m[5])) for m in lines]
         assert len(self.types) == len(types) and len({m.group(1, 2) for m in lines}) == len(lines)
 
-    def sum(self, name, **labels):
+    def sum(self, name, /, **labels):
         """None if no series matches."""
         values = [value for found, has, value in self.series if found == f"vault_{name}" and labels.items() <= has.items()]
         return sum(values) if values else None

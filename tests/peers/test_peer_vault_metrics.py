@@ -3,6 +3,7 @@ import pytest
 
 from harness.vault_metrics import OPEN, live
 from harness.vault_raft import RaftCluster
+from harness.wait import until
 from originals import START_TIMEOUT_S, VAULT_ENVIRONMENT, original
 
 pytestmark = pytest.mark.slow
@@ -15,8 +16,9 @@ core_response_status_code core_step_down core_unsealed expire_num_irrevocable_le
 identity_entity_count policy_get_policy raft_apply raft_commitTime raft_leader_lastContact raft_state_candidate raft_state_leader
 raft_storage_follower_last_heartbeat_ms raft_storage_stats_applied_index raft_storage_stats_fsm_pending route_create_kv_ route_read_kv_
 runtime_alloc_bytes secret_kv_count secret_lease_creation token_count token_count_by_auth token_count_by_policy token_count_by_ttl token_create
-token_create_root token_creation token_lookup token_store""".split()
-# These keep the form of earlier releases, without Vault's labels term and seal_wrapper_name.
+token_create_root token_creation token_lookup token_store cache_write raft_leader_dispatchLog raft_replication_appendEntries_logs
+raft_replication_appendEntries_rpc raft_replication_heartbeat""".split()
+# The first keeps the form of earlier releases. The others have seal_wrapper_name only with an auto seal.
 DIFFERENT = {f"vault_{name}" for name in ("barrier_estimated_encryptions", "seal_decrypt", "seal_decrypt_time", "seal_encrypt", "seal_encrypt_time")}
 
 
@@ -35,6 +37,7 @@ def shapes(kind):
         second = cluster.new().start(START_TIMEOUT_S).knows(first)
         second.ask_to_join(first)
         second.client.write("sys/unseal", key=first.keys[0])
+        until(lambda: list(first.members().values()) == [True, True], pause=0.5)  # Vault measures its contact only with voters.
         return live([first, second]).shapes()
 
 

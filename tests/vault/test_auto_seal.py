@@ -142,7 +142,7 @@ def test_it_unseals_itself_after_init_and_after_a_crash(auto):
     auto.kill()
     assert has_data(auto.start())
     metrics = auto.client.read("sys/metrics", format="prometheus").text
-    assert re.search(r"^vault_seal_decrypt [1-9]", metrics, re.M) and "vault_seal_unreachable_time 0\n" in metrics
+    assert re.search(r'^vault_seal_decrypt{seal_wrapper_name="transit"} [1-9]', metrics, re.M) and "vault_seal_unreachable_time 0\n" in metrics
 
 
 def test_the_backend_status_follows_the_checks_of_the_seal(new_vault, service, proxy):

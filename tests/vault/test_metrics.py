@@ -19,6 +19,13 @@ def test_a_cluster_reports_its_use_and_its_failover(raft):
     assert 0 < page.sum("raft_commitTime", quantile="0.5") <= page.sum("raft_commitTime", quantile="0.99") <= page.sum("raft_commitTime_sum")
     assert page.sum("autopilot_node_healthy") == 3 and page.sum("core_leadership_lost_count") == 0
     assert Page(second).sum("ha_rpc_client_forward_count") >= 1 and Page(second).sum("token_count") is None
+    for name in "appendEntries_rpc", "heartbeat":
+        assert page.sum(f"raft_replication_{name}", peer_id=second.node_id, quantile="0.5") > 0
+    assert page.sum("raft_leader_dispatchLog_sum") > 0 and page.sum("raft_rpc_appendEntries_count") is None
+    for name in "appendEntries", "appendEntries_storeLogs", "appendEntries_processLogs":
+        assert 0 < Page(second).sum(f"raft_rpc_{name}_count") <= Page(first).sum("raft_replication_appendEntries_logs", peer_id=second.node_id)
+    first.call("POST", "sys/quotas/rate-limit/q", {"path": "kv/", "rate": 1, "interval": "1h"})
+    assert [first.client.read("kv/a").status for _ in range(3)].count(429) == Page(first).sum("quota_rate_limit_violation", name="q") == 2
     first.put("sys/step-down")
     until(lambda: Page(first).sum("core_leadership_lost_count") == 1)
     until(lambda: [sum(Page(node).sum(f"raft_state_{state}") for node in (second, third)) for state in ("candidate", "leader")] == [1, 1])

@@ -73,6 +73,7 @@ void disk_persist(void *node, const struct log_write *w)
 struct write_job {
     struct node_job job;
     struct frame *frame;
+    uint64_t began_ns;
 };
 
 static int write_frame(struct node_job *j)
@@ -89,6 +90,11 @@ static void frame_written(struct node_job *j)
     struct frame *f = first_frame(n);
 
     n->writing = false;
+    if (f->last_entry)
+        rpc_metrics_observe(SERIES(n->status.leader == n->status.id
+                                       ? "raft.leader.dispatchLog"
+                                       : "raft.rpc.appendEntries.storeLogs"),
+                            container_of(j, struct write_job, job)->began_ns);
     if (j->result < 0)
         node_fail(n, j->e.msg);
     if (node_runs(n) && f->report)
@@ -113,6 +119,7 @@ void disk_flush(struct raft_node *n)
     if (!n->writing && !list_empty(&n->frames)) {
         struct write_job *w = node_job_new(n, sizeof *w, write_frame, frame_written);
         w->frame = first_frame(n);
+        w->began_ns = clock_mono_ns(&clock_system);
         n->writing = true;
     }
     n->log_room_bytes = wal_room(n->wal);
@@ -212,12 +219,15 @@ static int apply(struct node_job *j)
 {
     const struct apply_work *w = container_of(j, struct apply_job, job)->work;
     struct vault *v = j->node->cluster.vault;
+    const uint64_t began_ns = clock_mono_ns(&clock_system);
     int r = apply_batches(v, w);
 
     if (r == -ESTALE)
         r = apply_batches(v, w);
     if (r < 0)
         return disk_apply_failed(&j->e, r);
+    if (w->nbatches)
+        rpc_metrics_observe(SERIES("raft.rpc.appendEntries.processLogs"), began_ns);
     return w->checkpoint ? checkpoint_store(v->store, w->checkpoint, &j->e) : 0;
 }
 

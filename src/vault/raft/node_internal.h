@@ -12,6 +12,7 @@
 #include "vault/raft/greeting.h"
 #include "vault/raft/node.h"
 #include "vault/raft/replica.h"
+#include "vault/raft/rpc_metrics.h"
 #include "wal/wal.h"
 
 #define RAFT_DIR        "raft"
@@ -68,6 +69,7 @@ struct raft_peer {
     bool sends_snapshot, snapshot_refused; /* The latter is reported at snapshot_retry_ns. */
     uint64_t sent_ns, retry_ns, heard_ns, snapshot_retry_ns;
     struct greeting greeting; /* The last one that came. */
+    struct rpc_timers timers;
 };
 
 /* A snapshot from the leader, mapped from a temporary file. */

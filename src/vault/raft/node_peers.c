@@ -76,6 +76,15 @@ bool peer_responds(const struct raft_peer *p, uint64_t now_ns)
     return p->heard_ns && !p->failing && now_ns < p->heard_ns + node_election_ns(p->owner);
 }
 
+static void measure(struct raft_peer *p, const struct raft_message *m, bool sent)
+{
+    const struct cluster_member *member =
+        p ? membership_find(replica_membership(p->owner->replica), p->id) : NULL;
+
+    if (member)
+        rpc_metrics_note(&p->timers, member->name, m, sent);
+}
+
 /*
  * Sending.
  */
@@ -91,6 +100,7 @@ void peers_send(void *node, const struct raft_message *m)
     }
     if (!p)
         return;
+    measure(p, m, true);
     size_t start = p->queue.n;
     struct pack out = {&p->queue};
     pack_u64(&out, 0);
@@ -176,6 +186,7 @@ static void note_failure(struct raft_peer *p, const struct link_response *respon
                  LOG_STR("node_id", m->name), LOG_STR("address", m->address),
                  LOG_STR("error", why));
     p->failing = true;
+    p->timers = (struct rpc_timers){0};
     p->retry_ns = cluster_now_ns() + REPLICA_TICK_NS / 2;
     buf_clear(&p->queue);
     replica_unreachable(p->owner->replica, p->id, cluster_now_ns());
@@ -321,6 +332,8 @@ static int take_messages(struct raft_node *n, struct unpack *u, uint64_t from)
     while (r == 0 && u->rest.n) {
         struct slice bytes = unpack_bytes(u);
         r = u->result ? u->result : raft_message_decode(bytes, &a, &m, &data);
+        if (r == 0)
+            measure(peers_find(n, from), &m, false);
         if (r == 0)
             r = m.from == from ? replica_step(n->replica, &m, cluster_now_ns()) : ERR_MALFORMED;
         arena_reset(&a);

@@ -27,6 +27,11 @@ bool seal_is_automatic(const struct seal *s)
     return s->enabled || s->tpm;
 }
 
+const char *seal_only_type(const struct seal *s)
+{
+    return !s->enabled == !s->disabled ? NULL : (s->enabled ?: s->disabled)->type->name;
+}
+
 bool seal_has_recovery_keys(const struct seal *s)
 {
     return s->enabled;

@@ -32,6 +32,8 @@ int seal_configure(struct seal *s, const struct seal_conf *enabled,
                    struct err *e);
 /* Whether an auto seal or a TPM unseals the server after a start. */
 bool seal_is_automatic(const struct seal *s);
+/* The type of the auto seal; NULL if there is none, or two for a migration. */
+const char *seal_only_type(const struct seal *s);
 /* Whether an auto seal is configured, so that shares are recovery keys. */
 bool seal_has_recovery_keys(const struct seal *s);
 /* 0, or ERR_CONFIG with advice if no configured seal has the type of the stored one, or if the

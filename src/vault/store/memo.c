@@ -106,6 +106,7 @@ struct memo *memo_new(size_t entries_max)
 /* Takes an entry out of the table, into gone. */
 static void take_out(struct shard *sh, struct entry *e, struct list *gone)
 {
+    metric_add(COUNT_CACHE_DELETE);
     map_remove(&sh->entries, slice_of(e->name, e->nname));
     sh->bytes -= e->bytes;
     list_del(&e->age);
@@ -295,6 +296,7 @@ static void keep(struct memo *m, struct entry *e, uint64_t epoch)
         atomic_fetch_add_explicit(&e->refs, 1, memory_order_relaxed);
         map_put(&sh->entries, name, e);
         sh->bytes += e->bytes;
+        metric_add(COUNT_CACHE_WRITE);
         list_add_tail(&sh->ages, &e->age);
     }
     pthread_mutex_unlock(&sh->mu);

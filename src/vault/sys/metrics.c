@@ -15,7 +15,9 @@
 #include "vault/engine/tfstate/tfstate.h"
 #include "vault/identity/lockout.h"
 #include "vault/raft/node.h"
+#include "vault/raft/rpc_metrics.h"
 #include "vault/seal/seal.h"
+#include "vault/sys/quota.h"
 #include "vault/sys/tables.h"
 #include "vault/sys/usage.h"
 #include "vault/token/lease.h"
@@ -399,6 +401,20 @@ static void add_responses(struct report *r)
     }
 }
 
+static void add_quota(void *r, const char *name, uint64_t violations)
+{
+    counter(r, SERIES("quota.rate_limit.violation", IN_CLUSTER, "name", name), violations);
+}
+
+static void add_fixed(struct vault *v, struct report *r, const char *name, uint64_t n,
+                      const struct summary *timer)
+{
+    const char *seal =
+        slice_starts(slice_str(name), SLICE_LIT("seal.")) ? seal_only_type(v->seal) : NULL;
+
+    add_event(r, seal ? SERIES(name, "seal_wrapper_name", seal) : SERIES(name), n, timer);
+}
+
 /* They name mounts and policies, which a sealed node does not reveal. */
 static void add_series(struct vault *v, struct report *r)
 {
@@ -406,6 +422,9 @@ static void add_series(struct vault *v, struct report *r)
     uint64_t dropped = series_each(&metric_counters, now_ns, add_event, r);
 
     dropped += series_each(&metric_mount_timers, now_ns, add_event, r);
+    dropped += series_each(&raft_metrics, now_ns, add_event, r);
+    if (!v->quotas || !quotas_each(v->quotas, add_quota, r))
+        counter(r, SERIES("quota.rate_limit.violation"), 0);
     if (cluster_is_active(v->cluster))
         dropped += series_each(usage_gauges(), now_ns, add_usage, r);
     gauge(r, SERIES("metrics.dropped"), (double)dropped);
@@ -433,10 +452,10 @@ static int add_all(struct request *rq, struct report *r)
     if (!sealed && raft_node_of(rq->vault))
         add_raft(rq->vault, r);
     for (int i = 0; i < METRIC_COUNTS; i++)
-        counter(r, SERIES(metric_count_name(i)), metric_count_read(i));
+        add_fixed(rq->vault, r, metric_count_name(i), metric_count_read(i), NULL);
     for (int i = 0; i < METRIC_TIMES; i++) {
         struct summary s = metric_time_read(i);
-        sample(r, SERIES(metric_time_name(i)), &s);
+        add_fixed(rq->vault, r, metric_time_name(i), 0, &s);
     }
     return 0;
 }

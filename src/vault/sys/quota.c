@@ -8,7 +8,6 @@
 #include "crypto/digest.h"
 #include "vault/audit/audit.h"
 #include "vault/core/vault.h"
-#include "vault/store/metrics.h"
 #include "vault/sys/limiter.h"
 
 #define MEMORY_MAX (16 * 1024 * 1024) /* of rules in force: some ten thousand */
@@ -18,6 +17,8 @@ struct rule {
     struct slice path; /* "": everything; "secret/": a mount; "secret/a", "secret/a*" */
     struct slice id;   /* a new one with each change, so that counts begin anew */
     struct limit limit;
+    const char *name;
+    uint64_t violations;
 };
 
 struct quotas {
@@ -127,6 +128,7 @@ static struct rule rule_of(struct arena *a, const struct json *o)
         .path = slice_of(arena_dup(a, path.p, path.n), path.n),
         .role = arena_lower(a, role), /* as logins have it */
         .id = slice_of(arena_dup(a, id.p, id.n), id.n),
+        .name = arena_dup(a, o->key.p, o->key.n) ?: "",
         .limit = {.rate = rate >= 1 && rate <= QUOTA_RATE_MAX ? (uint64_t)rate : 1,
                   .interval_ns = seconds_of(o, "interval", 1),
                   .block_ns = seconds_of(o, "block_interval", 0)},
@@ -322,7 +324,6 @@ static int refuse(struct request *rq, const struct quota_place *place, bool audi
     memcpy(rq->captures, place->probe.captures, sizeof rq->captures);
     memcpy(rq->capture_names, place->probe.capture_names, sizeof rq->capture_names);
 
-    metric_add(COUNT_QUOTA_VIOLATION);
     if (audit)
         (void)audit_request(rq->vault->audit, rq, why);
     return req_fail(rq, 429, "%s", (const char *)why.p);
@@ -344,8 +345,20 @@ int quotas_check(struct request *rq, struct quota_headers *ret)
     bool audit = q->audit;
     if (rule) {
         verdict = limiter_take(q->limiter, caller_of(q, rule, rq->peer), &rule->limit, now_ns);
+        q->rules[rule - q->rules].violations += !verdict.allowed;
         make_headers(rq, rule, &verdict, q->headers, ret);
     }
     pthread_mutex_unlock(&q->lock);
     return verdict.allowed ? 0 : refuse(rq, &place, audit);
+}
+
+size_t quotas_each(struct quotas *q,
+                   void (*visit)(void *ctx, const char *name, uint64_t violations), void *ctx)
+{
+    pthread_mutex_lock(&q->lock);
+    const size_t n = q->nrules;
+    for (size_t i = 0; i < n; i++)
+        visit(ctx, q->rules[i].name, q->rules[i].violations);
+    pthread_mutex_unlock(&q->lock);
+    return n;
 }

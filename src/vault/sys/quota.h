@@ -30,4 +30,9 @@ void quotas_add_headers(struct request *rq, const struct quota_headers *h);
 
 extern const struct route quota_routes[];
 
+/* Visits the quotas, which are locked meanwhile, and returns their number. The violations count
+ * from the last quotas_load. */
+size_t quotas_each(struct quotas *q,
+                   void (*visit)(void *ctx, const char *name, uint64_t violations), void *ctx);
+
 #endif
