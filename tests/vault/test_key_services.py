@@ -12,21 +12,13 @@ from test_auto_seal import give, has_data, initialize, put, refusal, reload, res
 from test_tpm_seal import WRITTEN, boot, logs
 
 from harness.aws import variables_of
+from harness.hsm import PIN, SOFTHSM, block, pkcs11
 from harness.swtpm import Swtpm
 from harness.transit_seal import seal_block, serve_keys, wait_unsealed
+from harness.vault_source import Source, encrypt, message, run_import
 from harness.wait import until
 
-SOFTHSM, PIN = "/usr/lib/softhsm/libsofthsm2.so", "pin-of-the-user"
 slow = pytest.mark.slow
-
-
-def block(kind, **settings):
-    lines = "".join(f'  {name} = "{value}"\n' for name, value in settings.items() if value is not None)
-    return f'seal "{kind}" {{\n{lines}}}\n'
-
-
-def pkcs11(**settings):
-    return block("pkcs11", **{"lib": SOFTHSM, "token_label": "vault", "pin": PIN, "key_label": "aes", **settings})
 
 
 def awskms(aws, key, **settings):
@@ -41,28 +33,6 @@ def init_error(v):
     error = put(v.start(), "init", recovery_shares=1, recovery_threshold=1).errors[0]
     assert not status(v)["initialized"]
     return error
-
-
-@pytest.fixture(scope="module")
-def hsm(tmp_path_factory):
-    """The environment of a token with four keys, and its slot as SLOT."""
-    if not os.path.exists(SOFTHSM):
-        pytest.skip("softhsm2 is not installed")
-    folder = tmp_path_factory.mktemp("hsm")
-    env = {"SOFTHSM2_CONF": str(folder / "conf")}
-    (folder / "conf").write_text(f"directories.tokendir = {folder}\n")
-
-    def run(line):
-        return subprocess.run(line.split(), env=env, cwd=folder, check=True, capture_output=True, text=True).stdout
-
-    env["SLOT"] = run(f"softhsm2-util --init-token --free --label vault --pin {PIN} --so-pin officer").split()[-1]
-    for number, label in enumerate(("aes", "twin", "twin", "rsa")):
-        if label == "rsa":
-            run("openssl genpkey -algorithm RSA -out key")
-        else:  # softhsm2-util reads an AES key as a line of text, so a newline or a zero byte would shorten it.
-            (folder / "key").write_text(str(number) * 32)
-        run(f"softhsm2-util --import key {'' if label == 'rsa' else '--aes'} --token vault --pin {PIN} --label {label} --id 0{number}")
-    return env
 
 
 @pytest.mark.parametrize("settings", [{}, {"mechanism": "0x1087", "key_label": "twin", "key_id": "0x02"}, {"key_label": "rsa", "rsa_oaep_hash": "sha1"},
@@ -219,6 +189,28 @@ def test_shares_migrate_to_an_hsm_and_to_another_key_and_back(new_vault, hsm):
     v = initialize(new_vault(env=hsm).start())
     for old, new in itertools.pairwise(["", pkcs11(), pkcs11(key_label="twin", key_id="01"), ""]):
         migrate(v, old, new)
+
+
+@pytest.mark.parametrize("form", ["nonce apart", "nonce in front", "rsa"])
+def test_a_source_under_openbaos_hsm_seal_is_imported(new_vault, hsm, tmp_path, form):
+    """The forms are those of wrappers/pkcs11 and kms/pkcs11 in OpenBao's go-kms-wrapping."""
+    label, cut = "rsa" if form == "rsa" else "aes", 12 * (form == "nonce apart")
+
+    def sealed(plain):
+        text = encrypt(b"0" * 32, plain) if label == "aes" else subprocess.check_output(
+            "openssl pkeyutl -encrypt -inkey key -pkeyopt rsa_padding_mode:oaep".split(), input=plain, cwd=os.path.dirname(hsm["SOFTHSM2_CONF"]))
+        return message((1, text[cut:]), (2, text[:cut]), (5, message((3, f"{label}:"))))
+    source, v = Source("pkcs11", sealed), new_vault(env=hsm)
+    source.put("logical/kv1/a", {"v": 1})
+    snapshot = source.write_snapshot(tmp_path / "backup.snap")
+    for v.settings, said in ("", "copy its seal block"), (pkcs11(pin="mistaken"), "refused the PIN"), (pkcs11(key_label="twin", key_id="01"), "C_Decrypt"):
+        assert said in run_import(v, snapshot, source.shares).stderr
+    v.settings = pkcs11(key_label=label, rsa_oaep_hash="sha1")
+    assert "do not open the source" in run_import(v, snapshot, Source().shares).stderr
+    done = run_import(v, snapshot, source.shares)
+    assert done.returncode == 0, done
+    give(v.start(), "unseal", source.shares[:2], migrate=True)
+    assert wait_unsealed(v.restart()).client.read("kv1/a", by=source.root_token).data == {"v": 1}
 
 
 @slow

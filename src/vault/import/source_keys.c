@@ -142,7 +142,7 @@ static int ask_service(struct auto_seal *seal, struct arena *a, struct slice cip
 }
 
 /* What the seal encrypts is a protobuf message. A cloud's service has encrypted only a key, under
- * which the ciphertext is. Only ERR_UNAVAILABLE sets e. */
+ * which the ciphertext is. The nonce has a field or begins the ciphertext. Only ERR_UNAVAILABLE sets e. */
 static int open_blob(const struct source_keys *k, struct arena *a, struct slice blob,
                      struct slice *ret, struct err *e)
 {
@@ -154,17 +154,20 @@ static int open_blob(const struct source_keys *k, struct arena *a, struct slice 
 
     if (r != 0 || !f[CIPHERTEXT].bytes.n)
         return ERR_DATA_DAMAGED;
+    const struct slice nonce = f[NONCE].bytes;
     struct slice sealed = f[CIPHERTEXT].bytes;
+    if (k->service && nonce.n) {
+        uint8_t *both = arena_alloc(a, nonce.n + sealed.n);
+        if (!both)
+            return -ENOMEM;
+        memcpy(mempcpy(both, nonce.p, nonce.n), sealed.p, sealed.n);
+        sealed = slice_of(both, nonce.n + sealed.n);
+    }
     if (k->service && !info[WRAPPED_KEY].bytes.n)
         return ask_service(k->service, a, sealed, ret, e);
-    if (k->service) {
-        uint8_t *both = arena_alloc(a, AEAD_NONCE_BYTES + sealed.n);
-        r = both ? ask_service(k->service, a, info[WRAPPED_KEY].bytes, &key, e) : -ENOMEM;
-        if (r != 0 || key.n != SEAL_KEY_BYTES || f[NONCE].bytes.n != AEAD_NONCE_BYTES)
-            return r ?: ERR_DATA_DAMAGED;
-        memcpy(mempcpy(both, f[NONCE].bytes.p, AEAD_NONCE_BYTES), sealed.p, sealed.n);
-        sealed = slice_of(both, AEAD_NONCE_BYTES + sealed.n);
-    }
+    r = k->service ? ask_service(k->service, a, info[WRAPPED_KEY].bytes, &key, e) : 0;
+    if (r != 0 || key.n != SEAL_KEY_BYTES)
+        return r ?: ERR_DATA_DAMAGED;
     struct aead *cipher = cipher_of(key.p);
     r = open_gcm(cipher, a, SLICE_EMPTY, sealed, ret);
     aead_free(cipher);

@@ -273,6 +273,21 @@ static int pkcs11_unwrap(void *self, const struct wrapped_key *wrapped, uint8_t 
     return 0;
 }
 
+/* OpenBao encrypts as we do. */
+static int pkcs11_decrypt(void *self, struct arena *a, struct slice ciphertext, struct slice *ret,
+                          struct err *e)
+{
+    cleanup_locked struct pkcs11_call *c = locked_alloc(sizeof *c);
+
+    if (!c || ciphertext.n > sizeof c->in.bytes)
+        return err_set(e, c ? ERR_DATA_DAMAGED : -ENOMEM, "pass the ciphertext to the HSM");
+    const int r = call(self, c, ciphertext, e);
+    if (r < 0)
+        return r;
+    *ret = slice_of(arena_dup(a, c->out.bytes, c->out.n), c->out.n);
+    return ret->p ? 0 : err_set(e, -ENOMEM, "keep the HSM's response");
+}
+
 /* An HSM's keys have no versions. */
 static bool pkcs11_same_version(const struct wrapped_key *a, const struct wrapped_key *b)
 {
@@ -287,5 +302,6 @@ const struct seal_type pkcs11_seal_type = {.name = "pkcs11",
                                            .describe = pkcs11_describe,
                                            .wrap = pkcs11_wrap,
                                            .unwrap = pkcs11_unwrap,
+.decrypt = pkcs11_decrypt,
                                            .same_version = pkcs11_same_version,
                                            .swap_credentials = pkcs11_swap_credentials};
