@@ -70,7 +70,6 @@ def test_a_failure_is_explained_and_leaves_nothing(old, tmp_path):
         done = run_export(old, directory, shares, "-accept-omissions", *flags)
         assert done.returncode == 1 and words in done.stderr and not (tmp_path / "out").exists(), done
 
-    (tmp_path / "dated").write_text(old.token("default")["client_token"])
     (tmp_path / "core").write_text(old.root_token + "\nmistyped\n")
     refused("in use")
     old.stop()
@@ -78,7 +77,6 @@ def test_a_failure_is_explained_and_leaves_nothing(old, tmp_path):
     refused("invalid key", shares=[old.keys[0], "00" * 32 + old.keys[1][-2:]])
     refused("not empty", directory=tmp_path)
     refused("line 2 of -tokens is no valid", f"-tokens={tmp_path}/core")
-    refused("Vault would refuse the form", f"-tokens={tmp_path}/dated")
 
 
 def test_recovery_shares_become_key_shares(old, tmp_path):

@@ -16,7 +16,7 @@ from harness.server import Server
 from harness.transit_seal import seal_block, serve_keys, wait_unsealed
 from harness.typed import type_page, types_a_page
 from harness.vault import VaultServer
-from harness.vault_source import Source, import_command, message, run_import, start_imported
+from harness.vault_source import EXPORTABLE, Source, import_command, message, run_import, start_imported
 from harness.wait import until
 
 
@@ -164,8 +164,14 @@ def test_omissions_are_listed_and_need_a_flag(new, source, tmp_path):
 @pytest.mark.parametrize("text,encoding", [("\r\n{}\r\n\r\n{}", "utf-8-sig"), ("{}\r\n{}\r\n", "utf-16"), ("{0}\n{0}\n{1}\n", "ascii"),
                                            ("Unseal Key 1: {}\nUnseal Key 2: {}\n\nInitial Root Token: x\n", "ascii")])
 def test_shares_are_read_as_people_save_them(new, source, snapshot, text, encoding):
+    new.settings += "\n" + EXPORTABLE
     done = run_import(new, snapshot, text.format(*source.shares).encode(encoding), "-dry-run")
     assert (done.returncode, done.stdout, done.stderr) == (0, "The import leaves out nothing.\n", "")
+
+
+def test_the_setting_for_the_way_back_is_named_on_the_first_day(new, source, snapshot):
+    assert "exportable_tokens = true" in run_import(new, snapshot, source.shares, "-dry-run").stderr
+    assert "exportable_tokens = true" in new.start().init().log
 
 
 def test_shares_are_hidden_on_a_terminal(new, source, snapshot):
@@ -330,7 +336,7 @@ def test_the_guide_works_as_typed(source, tmp_path):
     source.mount("rabbitmq", "rabbitmq")
     source.write_snapshot(tmp_path / "backup.snap")
     (tmp_path / "shares.txt").write_text("\n".join(source.shares))
-    (tmp_path / "vault.hcl").write_text('storage "file" { path = "data" }\nlistener "tcp" { tls_disable = true }\ndisable_mlock = true\n')
+    (tmp_path / "vault.hcl").write_text('storage "file" { path = "data" }\nlistener "tcp" { tls_disable = true }\ndisable_mlock = true\n' + EXPORTABLE)
     type_page("docs/guides/vault-import.md", tmp_path)
 
 

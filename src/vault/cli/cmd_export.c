@@ -114,7 +114,7 @@ static int cmd_export(struct cli *cli, int argc, char **argv)
 static const struct opt rows[] = {
     OPT_LIST("config", F(configs), .arg = "PATH", .help = "Settings of the stopped server"),
     OPT_STR("tokens", F(tokens_file), .arg = "FILE",
-            .help = "Root or imported tokens to keep, one on each line"),
+            .help = "Service tokens to keep, one on each line"),
     OPT_BOOL("dry-run", F(dry_run), .help = "Only list what would be left out"),
     OPT_BOOL("accept-omissions", F(accept_omissions),
              .help = "Export the rest although something is left out"),

@@ -265,6 +265,9 @@ int init_write(struct request *rq)
         r = pgp_list_read(rq, &token_key, token_key.n > 0, "", &token_pgp);
     if (r == 0)
         r = write_all(rq, &c, &pgp, &token_pgp, key, root);
+    if (r == 0 && !rq->vault->conf.exportable_tokens)
+        log_info("seal", "tokens are stored as hashes, and survive a move to HashiCorp Vault only "
+                         "if they are made with exportable_tokens = true");
     pgp_list_free(&pgp);
     pgp_list_free(&token_pgp);
     return r;

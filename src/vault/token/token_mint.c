@@ -18,8 +18,7 @@ static int check_custom(struct request *rq, struct slice id)
     return 0;
 }
 
-/* Root tokens are few, and as long as upstream's: people make one-time pads for them by hand.
- * Vault takes a dated id for its own long form, and refuses it. */
+/* Root tokens are few, and as long as upstream's: people make one-time pads for them by hand. */
 static int choose_id(struct request *rq, const struct token *t, struct slice custom,
                      struct slice *ret)
 {
@@ -27,7 +26,7 @@ static int choose_id(struct request *rq, const struct token *t, struct slice cus
         *ret = custom;
         return check_custom(rq, custom);
     }
-    struct slice name = token_is_root(t) || rq->vault->conf.exportable_tokens
+    struct slice name = token_is_root(t)
                             ? ident_base62(rq->arena, TOKEN_RANDOM_CHARS)
                             : ident_dated(rq->arena, rq->now_ns, TOKEN_RANDOM_CHARS);
     *ret = arena_fmt(rq->arena, SERVICE_PREFIX "%.*s", SLICE_ARG(name));
