@@ -16,6 +16,7 @@ import pytest  # noqa: E402
 
 from harness.api import Api  # noqa: E402
 from harness.aws import Aws, moto_server  # noqa: E402
+from harness.hsm import make_token  # noqa: E402
 from harness.build import sanitized  # noqa: E402
 from harness.ctl import Ctl  # noqa: E402
 from harness.server import Server, etcd_binary  # noqa: E402
@@ -108,3 +109,8 @@ def ctl(shared):
 def key(request):
     """A prefix no other test uses."""
     return request.node.name.encode() + b"/"
+
+
+@pytest.fixture(scope="module")
+def hsm(tmp_path_factory):
+    return make_token(tmp_path_factory.mktemp("hsm"))

@@ -46,7 +46,7 @@ ENTRIES = "".join([
 
 
 class Slapd(Process):
-    def __init__(self, settings=""):
+    def __init__(self, settings="", access=""):
         if not os.access(SLAPD, os.X_OK):
             pytest.skip("slapd is not installed, and PEER_SLAPD names none")
         self.dir = scratch_dir("slapd")
@@ -60,7 +60,7 @@ class Slapd(Process):
             *(f"include {root}/etc/ldap/schema/{name}.schema" for name in ("core", "cosine", "nis", "inetorgperson")),
             f"modulepath {root}/usr/lib/ldap", "moduleload back_mdb", "allow bind_anon_dn", "sizelimit size=20 size.prtotal=unlimited",
             f"TLSCertificateFile {cert}", f"TLSCertificateKeyFile {key}", f"TLSCACertificateFile {self.pki.ca}", settings,
-            "database mdb", f"suffix {BASE}", f"directory {self.dir}", "dbnosync",
+            "database mdb", f"suffix {BASE}", f"directory {self.dir}", "dbnosync", access,
             "access to attrs=userPassword by self write by * auth", "access to * by * read", ""]))
         self.tool("add", ENTRIES)
 

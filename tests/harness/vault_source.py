@@ -65,15 +65,18 @@ class Source:
     """A Vault with two of three shares, kv 1 at kv1/, kv 2 at kv2/, and a root token. records maps paths to stored bytes."""
     root_token = "hvs." + "r" * 24
 
-    def __init__(self, seal="shamir"):
+    def __init__(self, seal="shamir", sealed=None):
+        """With an auto seal, sealed(plain) gives the message that it stores, and the shares are recovery keys."""
         key, root, term, slope = (os.urandom(32) for _ in range(4))
         self.shares = [b64(bytes(k ^ times(s, x) for k, s in zip(key, slope)) + bytes([x])) for x in (1, 2, 3)]
-        self.seal, self.term = key, term
+        self.sealed, self.term = sealed or (lambda plain: message((1, encrypt(key, plain)))), term
         ring = json.dumps({"Keys": [{"Term": 1, "Value": b64(term)}]}).encode()
         self.records = {
             "core/seal-config": json.dumps({"type": seal, "secret_shares": 3, "secret_threshold": 2}).encode(),
             "core/hsm/barrier-unseal-keys": self.sealed(json.dumps([b64(root)]).encode()),
             "core/keyring": b"\0\0\0\1\2" + encrypt(root, ring, b"core/keyring")}
+        if sealed:
+            self.records |= {"core/recovery-config": self.records["core/seal-config"], "core/recovery-key": sealed(key)}
         self.tables = {"mounts": [], "auth": []}
         for path, kind in {"sys": "system", "cubbyhole": "cubbyhole", "identity": "identity", "kv1": "kv"}.items():
             self.mount(path, kind)
@@ -84,9 +87,6 @@ class Source:
         self.put("sys/token/id/h" + hmac.new(SALT.encode(), self.root_token.encode(), "sha256").hexdigest(),
                  {"type": 1, "id": self.root_token, "accessor": "a" * 24, "policies": ["root"], "path": "auth/token/root",
                   "display_name": "root", "creation_time": 1700000000, "namespace_id": "root", "cubbyhole_id": "c" * 24})
-
-    def sealed(self, plain):
-        return message((1, encrypt(self.seal, plain)))
 
     def put(self, path, value):
         plain = value if isinstance(value, bytes) else json.dumps(value).encode()
@@ -178,14 +178,14 @@ def run_import(server, source, shares, *flags, **options):
     """shares is a list, or the bytes of standard input. The result has stdout and stderr as text."""
     given = shares if isinstance(shares, bytes) else "".join(f"{share}\n" for share in shares).encode()
     done = subprocess.run(import_command(server, source, *flags), input=given, capture_output=True, timeout=IMPORT_TIMEOUT_S,
-                          env=inherited_environment(), **options)
+                          env=inherited_environment() | server.env, **options)
     return subprocess.CompletedProcess(done.args, done.returncode, done.stdout.decode(), done.stderr.decode())
 
 
 def run_export(server, directory, shares, *flags):
     """Exports a stopped VaultServer."""
     return subprocess.run([server.binary, "operator", "export", f"-config={server.config_path}", *flags, str(directory)], text=True,
-                          input="\n".join(shares), capture_output=True, timeout=IMPORT_TIMEOUT_S, env=inherited_environment())
+                          input="\n".join(shares), capture_output=True, timeout=IMPORT_TIMEOUT_S, env=inherited_environment() | server.env)
 
 
 def start_imported(server, shares, root_token):

@@ -15,12 +15,18 @@ import pytest
 import test_peer_vault_import_access as access
 import test_peer_vault_import_engines as engines
 from harness.acme import Account, Hosts, enable, new_key
+from harness.hsm import block, pkcs11
 from harness.postgres import Postgres
+from harness.server import Server
+from harness.swtpm import Swtpm
+from harness.transit_seal import wait_unsealed
 from harness.vault import Tls, VaultServer
+from harness.vault_nodes import Node, active
+from harness.vault_raft import RAFT, RaftCluster
 from harness.vault_source import EXPORTABLE, run_export, run_import, start_imported
 from harness.wait import until
 from originals import OriginalVault
-from test_peer_vault_import import fill, holds, seen
+from test_peer_vault_import import PATIENCE_S, Original, auto_seal, fill, holds, on_raft, seen  # noqa: F401
 
 pytestmark = pytest.mark.slow
 CASE_BLIND = "identity/lookup/", "auth/userpass/login/off"
@@ -64,9 +70,9 @@ def test_mounts_and_kv(new, old):
 
 
 @pytest.mark.parametrize("name", engines.PARTS)
-def test_engines_and_methods(new, old, name):
+def test_engines_and_methods(new, old, name, request):
     with contextlib.ExitStack() as stack:
-        source = engines.Source(old, stack)
+        source = engines.Source(old, stack, request.getfixturevalue)
         engines.PARTS[name](source)
         # Vault cannot restore our backup of a transit key.
         source.requests = [r for r in source.requests if not r[1].endswith("/afterwards")]
@@ -96,9 +102,11 @@ def test_leases_outlive_a_token_whose_id_is_not_stored(new):
         s.write("db/roles/app", db_name="pg", creation_statements='CREATE ROLE "{{name}}"', default_ttl="1h", max_ttl="5h")
         holder = s.token(policies=["db"])
         lease = old.client.read("db/creds/app", by=holder["client_token"]).json
-        (old.dir / "tokens").write_text(old.root_token)
+        named = s.token(policies=["db"])["client_token"]
+        (old.dir / "tokens").write_text(f"{old.root_token}\n{named}")
         move(old, new, f"-tokens={old.dir}/tokens", "-accept-omissions")
         c = new.client
+        c.must(c.write("auth/token/renew-self", by=named))
         assert c.read("auth/token/lookup-self", by=holder["client_token"]).status == 403
         assert c.must(c.write("sys/leases/renew", lease_id=lease["lease_id"], increment="3h")).json["lease_duration"] == 3 * 3600
         assert pg.has(lease["data"]["username"])
@@ -157,6 +165,67 @@ def test_acme_ssh_and_identity_tokens(new):
         c.must(c.write("identity/oidc/role/unused", key="unused"))
         issued += [c.must(c.read(f"identity/oidc/token/{name}", by=token)).data["token"] for name in keys]
         assert [c.write("identity/oidc/introspect", token=text).json["active"] for text in issued] == [True] * 7
+
+
+def assert_vault_opens(old, theirs, *others):
+    """Exports old once the others have stopped, and checks a secret and a token in Vault."""
+    old.mount("s", "kv")
+    old.client.must(old.client.write("s/a", v=1))
+    old.policy("reader", 'path "s/a" { capabilities = ["read"] }')
+    token = old.token("reader")["client_token"]
+    assert run_export(old, theirs.storage, old.keys).returncode == 1
+    for node in *others, old:
+        node.stop()
+    done = run_export(old, theirs.storage, old.keys)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert start_imported(theirs, old.keys[-old.threshold:], old.root_token).read("s/a", by=token).data == {"v": 1}
+
+
+def test_a_raft_cluster_becomes_vaults_with_its_autopilot(tmp_path):
+    autopilot = f"{RAFT}/autopilot/configuration"
+    with RaftCluster(settings=EXPORTABLE) as cluster, OriginalVault() as files, Original() as theirs:
+        leader, *others = cluster.voters()
+        leader.put(autopilot, cleanup_dead_servers=True, min_quorum=3, dead_server_last_contact_threshold="90m", server_stabilization_time="7s")
+        expected = leader.get(autopilot)
+        assert_vault_opens(leader, files, *others)
+        files.stop()
+        (tmp_path / "migrate.hcl").write_text(files.storage_block().replace("storage", "storage_source", 1) +
+                                              on_raft(theirs).stanza.replace("storage", "storage_destination", 1))
+        subprocess.run([theirs.binary, "operator", "migrate", f"-config={tmp_path}/migrate.hcl"], env=theirs.env, check=True)
+        c = start_imported(theirs, leader.keys, leader.root_token)
+        until(lambda: c.read("sys/health").status == 200, PATIENCE_S)
+        assert c.read(autopilot).data == expected and c.read("s/a").data == {"v": 1}
+
+
+def test_from_etcd():
+    with Server() as etcd, Node(etcd.start().url, settings=EXPORTABLE) as old, OriginalVault() as theirs:
+        assert_vault_opens(active(old.start().init_and_unseal()), theirs)
+
+
+def assert_vault_opens_sealed(seal, env=None):
+    with VaultServer(settings=EXPORTABLE + seal, env=env) as old, OriginalVault() as theirs:
+        made = old.start().client.write("sys/init", recovery_shares=3, recovery_threshold=2).json
+        old.keys, old.threshold, old.root_token = made["recovery_keys"], 2, made["root_token"]
+        old.close_clients()
+        assert_vault_opens(wait_unsealed(old), theirs)
+
+
+def test_from_under_a_key_service(auto_seal):  # noqa: F811
+    assert_vault_opens_sealed(auto_seal)
+
+
+def test_from_under_an_hsm(hsm):
+    assert_vault_opens_sealed(pkcs11(), hsm)
+
+
+def test_from_under_a_tpm():
+    with Swtpm() as tpm, VaultServer() as old, OriginalVault() as theirs:
+        tpm.power_cycle(orderly=False)
+        tpm.measure(7, b"keys")
+        old.settings = EXPORTABLE + block("tpm", device=tpm.path, pcrs="7")
+        old.start().init_and_unseal(3, 2)
+        until(lambda: "sealed the root key to the TPM" in old.log)
+        assert_vault_opens(old, theirs)
 
 
 @pytest.mark.parametrize("kind", ["raft", "file"])

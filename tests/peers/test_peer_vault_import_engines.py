@@ -7,6 +7,7 @@ import http.client
 
 import pytest
 
+import vault_import_services  # noqa: F401 (It adds to PARTS.)
 from harness.vault import Client, Tls, VaultServer
 from harness.vault_source import run_import, start_imported
 from originals import OriginalVault
@@ -63,12 +64,12 @@ def assert_alike(source, new, old):
 
 
 @pytest.mark.parametrize("name", PARTS)
-def test_clients_notice_nothing(name):
+def test_clients_notice_nothing(name, request):
     with contextlib.ExitStack() as stack:
         theirs = stack.enter_context(OriginalVault())
         theirs.tls = Tls(theirs.dir / "tls")
         theirs.settings += "raw_storage_endpoint = true"
-        source = Source(theirs.start().init_and_unseal(), stack)
+        source = Source(theirs.start().init_and_unseal(), stack, request.getfixturevalue)
         PARTS[name](source)
         theirs.stop()
 

@@ -23,8 +23,9 @@ PARTS = {}
 
 
 class Source:
-    def __init__(self, server, stack):
-        self.server, self.client, self.stack = server, server.client, stack
+    def __init__(self, server, stack, fixture=None):
+        """fixture(name) gives one of pytest's fixtures."""
+        self.server, self.client, self.stack, self.fixture = server, server.client, stack, fixture
         self.requests, self.omitted, self.checks = [], [], []
 
     def write(self, path, body=None, /, **fields):

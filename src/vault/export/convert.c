@@ -140,7 +140,7 @@ struct json *convert_members(struct arena *a, const struct member *table, const 
             struct json *inner = convert_members(a, row->inner, ours, ret_bad);
             if (!inner)
                 return NULL;
-            json_set_cstr(o, row->stored, member_is_empty(inner) ? NULL : inner);
+            json_set_cstr(o, row->stored, inner->n ? inner : NULL);
         } else if (v && row_of(table, name) == row) {
             struct json *value = convert_value(a, row, v);
             *ret_bad = name;

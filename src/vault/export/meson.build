@@ -1,6 +1,7 @@
 # One file a line, in the order of the alphabet.
 vault_sources += files(
   'auth.c',
+  'aws.c',
   'convert.c',
   'core.c',
   'engines.c',

@@ -27,6 +27,7 @@ static const struct type types[] = {
     {"pki", false, export_pki_kinds},
     {"ssh", false, export_ssh_kinds},
     {"database", false, export_database_kinds},
+    {"aws", false, export_aws_kinds},
     {"token", true, no_kinds},
     {"userpass", true, export_userpass_kinds},
     {"approle", true, export_approle_kinds},
@@ -36,6 +37,7 @@ static const struct type types[] = {
     {"kubernetes", true, export_kubernetes_kinds},
     {"ldap", true, export_ldap_kinds},
     {"github", true, export_github_kinds},
+    {"aws", true, export_aws_auth_kinds},
 };
 
 /* What the built-in mounts store. The last row takes whatever lies in no mount. */

@@ -4,6 +4,10 @@
  * Vault needs the id of a token, and we store only its hash unless exportable_tokens is set. A
  * token whose id is not known gets one that nobody holds. Its children and leases thus last as long
  * as they would have, and its accessor still revokes them.
+ *
+ * Storing that record under the true id's hash too would let the holder in. But Vault indexes new
+ * leases by the id that a client sends, and revokes them by the id in the record. So a revoked
+ * token's secrets would stay valid.
  */
 #include "vault/auth/approle.h"
 #include "vault/engine/pki/pki_issuer.h"
@@ -12,8 +16,6 @@
 #include "vault/token/lease_store.h"
 #include "vault/token/token_imported.h"
 #include "vault/token/token_store.h"
-
-#define VAULT_ID_MAX 34 /* Vault takes a longer "hvs." id for its signed form. */
 
 int export_tokens_begin(struct export_record *record)
 {
@@ -31,11 +33,6 @@ int export_tokens_begin(struct export_record *record)
         if (r != 0)
             return r;
         const struct slice id = token_imported_id(record->a, text);
-        if (slice_starts(id, SLICE_LIT(SERVICE_PREFIX)) && id.n > VAULT_ID_MAX)
-            return err_set(x->e, ERR_USAGE,
-                           "Vault would refuse the form of the token on line %u of -tokens; "
-                           "replace it by one that is made with exportable_tokens = true",
-                           line);
         const char *hash = arena_dup(&x->arena, t->id_hash.p, t->id_hash.n);
         char *kept = arena_dup(&x->arena, id.p, id.n);
         if (!hash || !kept)
@@ -290,14 +287,26 @@ const struct export_kind export_token_kinds[] = {
  * The leases of secrets.
  */
 
-static const char *secret_type_of(const struct mount *m)
+static void adjust_aws(struct arena *a, struct json *internal)
 {
-    static const char *const types[][2] = {
-        {"database", "creds"}, {"pki", "pki"}, {"ssh", "secret_otp_type"}};
+    json_set_cstr(internal, "is_sts", json_bool(a, !json_get_str(internal, "username").n));
+}
 
-    for (size_t i = 0; export_has_mount(m) && i < ARRAY_LEN(types); i++)
-        if (slice_eq_str(m->type, types[i][0]))
-            return types[i][1];
+static const struct secret_type {
+    const char *engine, *name;
+    void (*adjust)(struct arena *a, struct json *internal);
+} secret_types[] = {
+    {"database", "creds"},
+    {"pki", "pki"},
+    {"ssh", "secret_otp_type"},
+    {"aws", "access_keys", adjust_aws},
+};
+
+static const struct secret_type *secret_type_of(const struct mount *m)
+{
+    for (size_t i = 0; export_has_mount(m) && i < ARRAY_LEN(secret_types); i++)
+        if (slice_eq_str(m->type, secret_types[i].engine))
+            return &secret_types[i];
     return NULL;
 }
 
@@ -321,7 +330,7 @@ static int export_lease(struct export_record *record)
     if (r != 0 || l.of_token)
         return r;
     l.id = record->name;
-    const char *type = secret_type_of(mounts_find(mounts, l.id));
+    const struct secret_type *type = secret_type_of(mounts_find(mounts, l.id));
     if (!type)
         return export_count(record, "leases of %.*s: nothing will revoke their secrets",
                             SLICE_ARG(path));
@@ -330,9 +339,12 @@ static int export_lease(struct export_record *record)
         return r;
     if (r == -ENOENT || l.irrevocable || l.attempts || (l.due_ns && l.due_ns < l.expires_ns))
         l.expires_ns = MIN(l.expires_ns, record->x->now_ns);
-    json_set_cstr(l.internal, "secret_type", json_cstr(a, type));
+    l.internal = l.internal ?: json_obj(a);
+    json_set_cstr(l.internal, "secret_type", json_cstr(a, type->name));
     json_set_cstr(l.internal, "role",
                   json_str(a, slice_trim(slice_skip(path, parent_of(path).n), "/")));
+    if (type->adjust)
+        type->adjust(a, l.internal);
     const struct json *secret = OBJECT(
         a, {"lease", convert_duration(a, l.ttl_s)}, {"max_ttl", convert_duration(a, l.max_ttl_s)},
         {"renewable", json_bool(a, l.renewable)}, {"internal_data", l.internal});

@@ -20,6 +20,7 @@ const struct importer importers[] = {
     {"ssh", false, import_ssh},
     {"database", false, import_database},
     {"postgresql", false, import_postgresql},
+    {"aws", false, import_aws},
 
     /* Auth methods. */
     {"userpass", true, import_userpass},
@@ -31,6 +32,7 @@ const struct importer importers[] = {
     {"ldap", true, import_ldap},
     {"github", true, import_github},
     {"app-id", true, import_app_id},
+    {"aws", true, import_aws_auth},
 
     /* Tokens and leases come last, because they refer to everything else. */
     {"system", false, import_quotas},

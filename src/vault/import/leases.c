@@ -6,16 +6,25 @@
 #include "vault/import/access.h"
 #include "vault/token/token_restore.h"
 
+/* Vault notes the name of a session as a username, which a revocation must not delete. */
+static void adjust_aws(struct arena *a, const struct json *stored, struct json *internal)
+{
+    if (json_get_bool(stored, "is_sts", false))
+        json_remove(internal, SLICE_LIT("username"));
+}
+
 /* What each engine needs to renew and revoke a secret. The source has the same names. */
 static const struct {
     const char *type;
     const char *secret_type;
     const char *names[3];
+    void (*adjust)(struct arena *a, const struct json *stored, struct json *internal);
 } engines_with_leases[] = {
     {"database", "creds", {"username", "db_name", "revocation_statements"}},
     {"postgresql", "creds", {"username"}},
     {"pki", "pki", {"serial_number"}},
     {"ssh", "secret_otp_type", {"otp"}},
+    {"aws", "access_keys", {"username"}, adjust_aws},
 };
 
 /* NULL if the mount's engine does not know such secrets. */
@@ -32,6 +41,8 @@ static struct json *internal_of(struct arena *a, const struct mount *m, const st
             if (v && v->kind != JSON_NULL)
                 json_set_cstr(internal, names[k], json_clone(a, v));
         }
+        if (engines_with_leases[i].adjust)
+            engines_with_leases[i].adjust(a, stored, internal);
         return internal;
     }
     return NULL;

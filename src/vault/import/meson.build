@@ -4,6 +4,7 @@ vault_sources += files(
   'engines/approle.c',
   'audit_devices.c',
   'engines/auth.c',
+  'engines/aws.c',
   'core.c',
   'engines/database.c',
   'destination_etcd.c',

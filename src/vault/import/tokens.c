@@ -242,6 +242,10 @@ static const struct {
     {"kubernetes", "role", "internal_data"},
     {"ldap", "username", "metadata", true},
     {"ldap", "password", "internal_data", true},
+    {"aws", "role_name", "internal_data"},
+    {"aws", "account_id", "internal_data"},
+    {"aws", "canonical_arn", "internal_data", true},
+    {"aws", "client_user_id", "internal_data", true},
 };
 
 static int64_t seconds(const struct json *o, const char *name)

@@ -134,10 +134,13 @@ static int renew(struct request *rq, struct auth *auth)
 {
     const struct slice name = json_get_str(auth->internal, "role_name");
     struct json *role = NULL;
+    const bool is_imported = !json_get(auth->internal, "client_arn");
+    const char *arn = aws_member(rq->arena, auth->internal, is_imported ? "canonical_arn" : "client_arn");
     struct iam_principal p;
 
-    if (!iam_principal_read(rq->arena, aws_member(rq->arena, auth->internal, "client_arn"), &p))
+    if (!iam_principal_read(rq->arena, arn, &p))
         return req_fail(rq, 400, "the token names no IAM principal");
+    p.lacks_path |= is_imported;
     const int r = load_role(rq, name, &role)
                       ?: iam_role_check(rq, name, role, &p,
                                         aws_member(rq->arena, auth->internal, "client_user_id"));

@@ -169,6 +169,7 @@ bool iam_principal_read(struct arena *a, const char *arn, struct iam_principal *
     } else if (strcmp(service, "iam") != 0 || (ret->is_role && strcmp(type, "role") != 0)) {
         return false;
     }
+    ret->lacks_path = ret->is_role;
     ret->stem =
         aws_fmt(a, "arn:%s:iam::%s:%s/", partition, account, ret->is_role ? "role" : "user");
     ret->canonical = aws_fmt(a, "%s%s", ret->stem, ret->name);

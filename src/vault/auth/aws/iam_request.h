@@ -29,6 +29,7 @@ struct iam_principal {
     const char *stem;      /* This is "arn:PARTITION:iam::ACCOUNT:TYPE/". */
     const char *canonical; /* This is the stem and the name, without a path. */
     bool is_role;
+    bool lacks_path; /* Only IAM knows the path, as with an assumed role. */
 };
 
 /* Returns whether arn names a user, a role or an assumed role. ret borrows it. */

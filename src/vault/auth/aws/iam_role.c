@@ -62,11 +62,10 @@ static bool matches_exactly(const struct json *role, const struct iam_principal 
     return false;
 }
 
-/* The ARN of an assumed role lacks the role's path. */
 static bool needs_path(const struct json *role, const struct iam_principal *p)
 {
     json_each (bound, json_get(role, ARNS))
-        if (p->is_role && slice_starts(bound->text, slice_str(p->stem)) &&
+        if (p->lacks_path && slice_starts(bound->text, slice_str(p->stem)) &&
             memchr(bound->text.p, '*', bound->text.n))
             return true;
     return false;
@@ -78,7 +77,7 @@ int iam_role_check(struct request *rq, struct slice name, const struct json *rol
     const char *full_arn = "", *present_id = "";
     struct aws_link l = {0};
 
-    if (matches_exactly(role, p, id) || matches_wildcard(role, p->is_role ? p->stem : p->arn))
+    if (matches_exactly(role, p, id) || matches_wildcard(role, p->lacks_path ? p->stem : p->arn))
         return 0;
     const int r = needs_path(role, p) ? look_up(&l, rq, p, &full_arn, &present_id) : 0;
     if (r < 0)

@@ -14,7 +14,9 @@ int import_pki(const struct import_mount *m);
 int import_ssh(const struct import_mount *m);
 int import_database(const struct import_mount *m);
 int import_postgresql(const struct import_mount *m);
+int import_aws(const struct import_mount *m);
 
+int import_aws_auth(const struct import_mount *m);
 int import_approle(const struct import_mount *m);
 int import_userpass(const struct import_mount *m);
 int import_cert(const struct import_mount *m);

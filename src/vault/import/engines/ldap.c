@@ -33,6 +33,7 @@ const struct member ldap_config_members[] = {
     {"connection_timeout", MEMBER_INT},
     {"dereference_aliases", MEMBER_TEXT},
     {"max_page_size", MEMBER_INT},
+    {"EnableSamaccountnameLogin", MEMBER_BOOL, "enable_samaccountname_login"},
     {"enable_samaccountname_login", MEMBER_BOOL},
     {"CaseSensitiveNames", MEMBER_ANY, "case_sensitive_names"},
     {"ClientTLSCert", MEMBER_TEXT, "client_tls_cert"},
