@@ -1,5 +1,6 @@
 #include "vault/cli/offline.h"
 
+#include <malloc.h>
 #include <poll.h>
 
 #include "base/log.h"
@@ -9,8 +10,9 @@
 #include "vault/cli/prompt.h"
 #include "vault/import/source_keys.h"
 
-#define SHARE_LINE_MAX  4096 /* A share has 66 characters at most. */
-#define SIGNAL_CHECK_MS 200  /* For a signal that comes just before a wait begins. */
+#define SHARE_LINE_MAX  4096       /* A share has 66 characters at most. */
+#define SIGNAL_CHECK_MS 200        /* For a signal that comes just before a wait begins. */
+#define REUSED_BYTES    (16 << 20) /* More than a batch of records takes. */
 
 volatile sig_atomic_t offline_interrupted;
 
@@ -35,6 +37,9 @@ void offline_start(struct cli *cli)
 {
     (void)bind_now(cli->argv); /* Lazy binding would leave pieces of secrets on the stack. */
     log_setup(LOG_WARN, LOG_KV, STDERR_FILENO);
+    /* Otherwise each batch gets its memory from the kernel, a page at a time. */
+    mallopt(M_TRIM_THRESHOLD, REUSED_BYTES);
+    mallopt(M_MMAP_THRESHOLD, REUSED_BYTES / 4);
     map_fault_install();
     catch_signals();
 }

@@ -48,6 +48,9 @@ typedef int import_handler(struct import_record *record);
  * keys, and stops at the first negative result. All writes are committed when it returns. It must
  * not be called from a handler. */
 int import_each(const struct import_mount *m, const char *dir, import_handler *handler, void *ctx);
+/* The same without the records that have been read or ignored. */
+int import_each_unread(const struct import_mount *m, const char *dir, import_handler *handler,
+                       void *ctx);
 /* The same in the order of the names that name_of finds in the values, as far as memory allows.
  * It is for many records under hashed keys, because our store is written fastest in its order. */
 int import_each_by_name(const struct import_mount *m, const char *dir,

@@ -119,7 +119,8 @@ int import_leases(const struct import_mount *sys)
     struct import_tally omitted;
 
     import_tally_init(&omitted);
-    int r = import_each(sys, "expire/id/", import_lease, &omitted);
+    /* Most tokens have read their own leases. */
+    int r = import_each_unread(sys, "expire/id/", import_lease, &omitted);
     import_tally_end(&omitted, sys);
     return r < 0 ? r : import_ignore(sys, "expire/token/");
 }

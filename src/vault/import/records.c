@@ -153,6 +153,7 @@ struct visit {
     size_t next, end;           /* Numbers of the records that remain. */
     const struct sorted *order; /* If there is one, next and end are places in it. */
     size_t dir_bytes;           /* The part of their paths before the key. */
+    bool skips_read;
 };
 
 static int enter_mount(const struct import_mount *m, struct request *rq)
@@ -202,7 +203,8 @@ static int run_batch(struct request *rq, void *ctx)
     while (r == 0 && v->next < end) {
         struct slice path, value;
         size_t i = v->order ? v->order->items[v->next].record : v->next;
-        r = read_record(im, i, rq->arena, &path, &value);
+        r = v->skips_read && import_was_read(im, i) ? -ENOENT
+                                                    : read_record(im, i, rq->arena, &path, &value);
         if (r == 0)
             r = call_handler(v, rq, slice_skip(path, v->dir_bytes), value);
         else if (r == -ENOENT)
@@ -237,15 +239,26 @@ static int commit(struct visit *v, int (*fn)(struct request *rq, void *ctx))
     return progress_step(im->job.progress, "Imported", im->nread, source_count(im->job.source));
 }
 
-int import_each(const struct import_mount *m, const char *dir, import_handler *handler, void *ctx)
+static int visit_directory(struct visit v, const char *dir)
 {
-    cleanup_free char *path = path_in(m, slice_str(dir));
-    struct visit v = {m, handler, ctx, .dir_bytes = strlen(path)};
-    int r = source_range(m->import->job.source, slice_str(path), &v.next, &v.end);
+    cleanup_free char *path = path_in(v.mount, slice_str(dir));
+    int r = source_range(v.mount->import->job.source, slice_str(path), &v.next, &v.end);
 
+    v.dir_bytes = strlen(path);
     while (r == 0 && v.next < v.end)
         r = commit(&v, run_batch);
     return r;
+}
+
+int import_each(const struct import_mount *m, const char *dir, import_handler *handler, void *ctx)
+{
+    return visit_directory((struct visit){m, handler, ctx}, dir);
+}
+
+int import_each_unread(const struct import_mount *m, const char *dir, import_handler *handler,
+                       void *ctx)
+{
+    return visit_directory((struct visit){m, handler, ctx, .skips_read = true}, dir);
 }
 
 static int add_to_bulk(struct visit *v, struct bulk *bulk)

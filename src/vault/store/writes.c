@@ -46,16 +46,15 @@ static int copy(struct arena *a, struct slice from, struct slice *ret)
     return 0;
 }
 
-static struct write *add(struct writes *w, struct arena *a, uint64_t hash, struct slice key)
+static struct write *add(struct writes *w, struct arena *a, uint64_t hash, struct slice key,
+                         struct write *const **path)
 {
-    struct write *const *path[WRITES_LEVELS];
     int height = height_of(hash);
     struct write *node = arena_alloc(a, sizeof *node + (size_t)height * sizeof node->next[0]);
 
     if (!node || copy(a, key, &node->key) < 0)
         return NULL;
     node->hash = hash;
-    search(w, key, path);
     for (int l = 0; l < height; l++) {
         node->next[l] = *path[l];
         *(struct write **)(uintptr_t)path[l] = node;
@@ -67,12 +66,13 @@ static struct write *add(struct writes *w, struct arena *a, uint64_t hash, struc
 int writes_set(struct writes *w, struct arena *a, uint64_t hash, struct slice key,
                struct slice value, bool del)
 {
-    struct write *node = writes_find(w, key);
+    struct write *const *path[WRITES_LEVELS];
+    struct write *node = search(w, key, path);
     struct slice kept = SLICE_EMPTY;
 
     if (!del && copy(a, value, &kept) < 0)
         return -ENOMEM;
-    if (!node && !(node = add(w, a, hash, key)))
+    if ((!node || !slice_eq(node->key, key)) && !(node = add(w, a, hash, key, path)))
         return -ENOMEM;
     node->value = kept;
     node->del = del;
