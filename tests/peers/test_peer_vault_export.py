@@ -121,18 +121,25 @@ def test_renewals_keep_certificates_and_external_groups_and_aliases_stay_apart(n
     group = s.write("identity/group", name="g", type="external")["id"]
     s.write("identity/group-alias", name="g", mount_accessor=accessor, canonical_id=group)
     by_jwt = old.client.write("auth/jwt/login", next(r[2] for r in s.requests if r[1] == "auth/jwt/login")).auth
-    twins = {s.write("identity/entity-alias", name=name, mount_accessor=accessor)["canonical_id"] for name in ("you", "YOU")}
+    twins = {s.write("identity/entity-alias", name=name, mount_accessor=accessor)["canonical_id"] for name in ("you", "YOU", "Them", "THEM")}
     s.enable("cert")
     s.write("auth/cert/certs/web", certificate=tls.ca.read_text())
     tls.issue(tls.dir / "web.pem", tls.dir / "web.key", "web", "extendedKeyUsage=clientAuth\nsubjectKeyIdentifier=hash")
     pem = (tls.dir / "web.pem").read_text() + (tls.dir / "web.key").read_text()
     by_certificate = engines.CertificateClient(old, pem).write("auth/cert/login").auth
-    assert move(old, new, "-accept-omissions").count("MAY GAIN") == 1
+    assert move(old, new, "-accept-omissions").count("MAY GAIN") == 2
     c = new.client
     c.must(engines.CertificateClient(new, pem).write("auth/token/renew-self", by=by_certificate["client_token"]))
     c.must(c.write("auth/token/renew", token=by_jwt["client_token"]))
     assert twins <= set(c.list("identity/entity/id").data["keys"])
     assert c.read(f"identity/group/id/{group}").data["member_entity_ids"] == [by_jwt["entity_id"]]
+
+
+def test_entities_that_fill_their_buckets_several_times(new, old):
+    s, notes = engines.Source(old, None), {str(n): "x" * 500 for n in range(14)}
+    ids = [s.write("identity/entity", metadata=notes)["id"] for _ in range(600)]
+    move(old, new)
+    assert all(new.client.read(f"identity/entity/id/{each}").data["metadata"] == notes for each in ids)
 
 
 def test_acme_ssh_and_identity_tokens(new):

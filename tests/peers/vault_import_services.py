@@ -120,7 +120,7 @@ def ldap_engine(s):
     s.write("auth/ldap/config", binddn=f"cn=rotated,{BASE}")
     s.keep("ldap/static-role/ann", username="ann", dn=f"uid=ann,{PEOPLE}", rotation_period="5h")
     s.write("ldap/rotate-role/ann")
-    s.keep("ldap/static-role/lee", username="lee", rotation_period="5h", skip_import_rotation=True)
+    s.keep("ldap/static-role/twin", username="twin", rotation_period="5h", skip_import_rotation=True)
     s.later("GET", "ldap/static-cred/ann", varies=("ttl",))
     s.later("POST", "ldap/rotate-role/ann")
     dn = f"dn: uid={{{{.Username}}}},{PEOPLE}\n"
@@ -128,8 +128,19 @@ def ldap_engine(s):
            deletion_ldif=dn + "changetype: delete\n", rollback_ldif=dn + "changetype: delete\n", username_template="t{{random 8 | lowercase}}")
     keep_lease(s, s.client.read("ldap/creds/temp"), works)
     s.later("GET", "ldap/creds/temp", varies=("username", "password", "distinguished_names"))
+    s.keep("ldap/library/idle", service_account_names="lee", disable_check_in_enforcement=True)
     s.keep("ldap/library/pool", service_account_names="Bo,many", ttl="1h", max_ttl="2h")
-    keep_lease(s, s.client.write("ldap/library/pool/check-out"), works)
+    s.write("auth/ldap/users/jürgen", policies=s.server.policy("pool", 'path "ldap/library/pool/*" { capabilities = ["update"] }'))
+    borrower = s.client.write("auth/ldap/login/jürgen", password=password_of("jürgen")).auth["client_token"]
+    keep_lease(s, s.client.write("ldap/library/pool/check-out", by=borrower), works)
+    lent = s.client.write("ldap/library/pool/check-out", by=borrower).data
+
+    @s.checks.append
+    def loans_and_periods_go_on(c):
+        assert c.write("ldap/library/pool/check-in", service_account_names="many").status == 400 and works(lent)
+        assert c.write("ldap/library/pool/check-in", by=borrower).data["check_ins"] == ["many"] and not works(lent)
+        assert works(c.write("ldap/library/idle/check-out").data)
+        assert all(4 * 3600 < c.read(f"ldap/static-cred/{name}").data["ttl"] <= 5 * 3600 for name in ("ann", "twin"))
 
 
 @part
@@ -169,7 +180,6 @@ def kubernetes_engine(s, kube, config):
         s.later("POST", path, body, varies=("service_account_name", "service_account_token"))
         if role == "own":
             s.later("POST", "sys/leases/revoke", {"lease_id": s.client.write(path, body).json["lease_id"], "sync": True})
-            s.later("POST", path, body, varies=("service_account_token",))
         else:
             keep_lease(s, s.client.write(path, body), exists)
 

@@ -279,8 +279,9 @@ static int fill_staging(struct command *c)
         return r;
     r = open_destination(c) ?: read_source(c);
     if (r == 0 && !c->conf.exportable_tokens) /* Afterwards the ids are gone. */
-        cli_warn(c->cli, "Tokens will be stored as hashes, so they would not survive a move back to "
-                         "Vault. To keep that possible, set exportable_tokens = true before you import.");
+        cli_warn(c->cli,
+                 "Tokens will be stored as hashes, so they would not survive a move back to "
+                 "Vault. To keep that possible, set exportable_tokens = true before you import.");
     if (r == 0)
         r = open_keys(c);
     if (r < 0)

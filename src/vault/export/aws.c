@@ -3,7 +3,7 @@
 #include "vault/import/tables.h"
 
 #define LOGIN_ROLE_VERSION 3 /* Vault gives an older role a new role_id. */
-#define UNFINISHED "users and access keys that were still to be deleted at AWS"
+#define UNFINISHED         "users and access keys that were still to be deleted at AWS"
 
 /* Vault stores the default template, and Terraform would miss it. */
 static int add_template(struct export_record *record)
@@ -18,7 +18,8 @@ static int add_template(struct export_record *record)
 static int put_static_key(struct export_record *record)
 {
     const struct json *role = record->json;
-    const int64_t due_s = json_get_i64(role, "rotated_s", 0) + json_get_i64(role, "rotation_period", 0);
+    const int64_t due_s =
+        json_get_i64(role, "rotated_s", 0) + json_get_i64(role, "rotation_period", 0);
     const struct json *key = OBJECT(record->a, {"access_key", json_get(role, "access_key")},
                                     {"secret_key", json_get(role, "secret_key")},
                                     {"expiration", convert_time_s(record->a, due_s)});

@@ -33,9 +33,14 @@ struct exporter {
     uint32_t term;
     struct aead *cipher;     /* Of that term, which encrypts all records. */
     struct map known_tokens; /* From hashes to ids, as C strings. */
-    struct map aliases; /* Those that were exported, by their mounts and names in lower case. */
+    struct map aliases;      /* The exported ones with capitals, by mount and name in lower case. */
     struct export_tally *tallies;
-    struct buf buckets[PACKERS][EXPORT_BUCKETS]; /* Vault's identity records, until the end. */
+    struct export_bucket {
+        struct buf newest;  /* Vault's identity records wait here until the end. */
+        struct buf spilled; /* Says where the earlier ones are in the scratch file. */
+    } buckets[PACKERS][EXPORT_BUCKETS];
+    int scratch_fd;
+    uint64_t scratch_bytes;
 };
 
 struct export_record {
@@ -100,7 +105,8 @@ int export_encrypt(struct export_record *record, struct aead *cipher, uint32_t t
 extern const struct export_kind export_core_kinds[], export_system_kinds[], export_token_kinds[],
     export_lease_kinds[], export_identity_kinds[], export_oidc_kinds[];
 extern const struct export_kind export_kv1_kinds[], export_kv2_kinds[], export_transit_kinds[],
-    export_totp_kinds[], export_pki_kinds[], export_ssh_kinds[], export_database_kinds[], export_aws_kinds[];
+    export_totp_kinds[], export_pki_kinds[], export_ssh_kinds[], export_database_kinds[],
+    export_aws_kinds[];
 extern const struct export_kind export_userpass_kinds[], export_approle_kinds[],
     export_cert_kinds[], export_jwt_kinds[], export_kubernetes_kinds[], export_ldap_kinds[],
     export_github_kinds[], export_aws_auth_kinds[];

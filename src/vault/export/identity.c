@@ -1,6 +1,11 @@
 /* identity: exports entities, groups, aliases and login MFA, as import/vault_identity.proto has
  * them. */
+#include "base/file.h"
 #include "vault/export/export.h"
+#include "vault/identity/internal.h"
+#include "vault/store/keyring.h"
+
+#define SPILL_BYTES (12u << 10) /* So the 768 buckets take about 12 MiB of memory. */
 
 static const struct convert_field alias_fields[] = {{1, "id"},
                                                     {2, "canonical_id"},
@@ -79,6 +84,50 @@ static void set_namespace(struct arena *a, struct json *o)
     json_set_cstr(o, "namespace_id", json_cstr(a, "root"));
 }
 
+struct extent {
+    uint64_t offset, bytes;
+};
+
+/* Moves the bucket's newest records to the scratch file, encrypted. */
+static int spill(struct export_record *record, struct export_bucket *bucket)
+{
+    struct exporter *x = record->x;
+    const struct extent at = {x->scratch_bytes, bucket->newest.n + SEALED_OVERHEAD};
+    uint8_t nonce[AEAD_NONCE_BYTES], *sealed = arena_alloc(record->a, at.bytes);
+
+    if (!sealed || !x->cipher)
+        return -ENOMEM;
+    crypto_random(nonce, sizeof nonce);
+    int r = sealed_make(x->cipher, x->term, nonce, SLICE_EMPTY, buf_slice(&bucket->newest), sealed);
+    r = r ?: file_write_fd(x->scratch_fd, slice_of(sealed, at.bytes));
+    x->scratch_bytes += at.bytes;
+    buf_deinit(&bucket->newest);
+    return r ?: buf_append(&bucket->spilled, &at, sizeof at);
+}
+
+/* Brings the spilled records back, behind the newest. Their order does not matter. */
+static int gather(struct export_record *record, struct export_bucket *bucket)
+{
+    struct buf *all = &bucket->newest;
+    struct extent at;
+
+    for (size_t i = 0; i < bucket->spilled.n; i += sizeof at) {
+        memcpy(&at, bucket->spilled.p + i, sizeof at);
+        uint8_t *sealed = arena_alloc(record->a, at.bytes);
+        int r = sealed ? buf_reserve(all, at.bytes) : -ENOMEM;
+        if (r == 0 &&
+            pread(record->x->scratch_fd, sealed, at.bytes, (off_t)at.offset) != (ssize_t)at.bytes)
+            r = -EIO;
+        r = r
+                ?: sealed_open(record->x->cipher, SLICE_EMPTY, slice_of(sealed, at.bytes),
+                               all->p + all->n);
+        if (r != 0)
+            return r;
+        all->n += at.bytes - SEALED_OVERHEAD;
+    }
+    return 0;
+}
+
 /* Appends the record to its bucket, which is the first byte of the MD5 of its id. */
 static int pack(struct export_record *record, enum export_packer packer)
 {
@@ -87,7 +136,7 @@ static int pack(struct export_record *record, enum export_packer packer)
 
     if (!EVP_Digest(record->name.p, record->name.n, sum, NULL, EVP_md5(), NULL))
         return -EIO;
-    struct buf *bucket = &record->x->buckets[packer][sum[0]];
+    struct export_bucket *bucket = &record->x->buckets[packer][sum[0]];
     const struct json *key = json_fmt(a, "%s%u", packers[packer].directory, sum[0]);
     export_set(record, "bucket", key);
     json_each (alias, json_get(record->json, "local_aliases"))
@@ -97,9 +146,9 @@ static int pack(struct export_record *record, enum export_packer packer)
         OBJECT(a, {"type", json_fmt(a, "type.googleapis.com/identity.%s", packers[packer].type)},
                {"message", json_str(a, convert_message(a, packers[packer].fields, record->json))});
     const struct json *item = OBJECT(a, {"id", json_str(a, record->name)}, {"any", any});
-    return buf_append_slice(
-        bucket, convert_message(a, bucket_fields,
-                                OBJECT(a, {"key", bucket->n ? NULL : key}, {"item", item})));
+    item = OBJECT(a, {"key", bucket->newest.n ? NULL : key}, {"item", item});
+    const int r = buf_append_slice(&bucket->newest, convert_message(a, bucket_fields, item));
+    return r == 0 && bucket->newest.n > SPILL_BYTES ? spill(record, bucket) : r;
 }
 
 int export_identity_end(struct export_record *record)
@@ -109,9 +158,12 @@ int export_identity_end(struct export_record *record)
 
     for (size_t p = 0; p < PACKERS; p++)
         for (size_t i = 0; r == 0 && i < EXPORT_BUCKETS; i++) {
-            const struct buf *bucket = &record->x->buckets[p][i];
-            if (bucket->n)
-                r = export_put(record, buf_slice(bucket), "%s%zu", packers[p].directory, i);
+            struct export_bucket *bucket = &record->x->buckets[p][i];
+            r = gather(record, bucket);
+            if (r == 0 && bucket->newest.n)
+                r = export_put(record, buf_slice(&bucket->newest), "%s%zu", packers[p].directory,
+                               i);
+            buf_deinit(&bucket->newest);
             arena_rewind(record->a, &mark);
         }
     return r;
@@ -148,19 +200,26 @@ static int set_mfa_secrets(struct export_record *record)
 }
 
 /* Vault ignores the case of an alias, and at its first unseal would merge the entities of two that
- * differ in nothing else. So the later one is left out. */
-static int claim_alias(struct export_record *record, const char *kind, const struct json *alias)
+ * differ in nothing else. So only one is kept: that which a login in lower case finds, or else the
+ * first. */
+static int claim_alias(struct export_record *record, enum owner kind, const struct json *alias)
 {
     struct exporter *x = record->x;
+    const struct slice accessor = json_get_str(alias, "mount_accessor");
     const struct slice name = arena_lower(record->a, json_get_str(alias, "name"));
-    const struct slice key =
-        arena_fmt(&x->arena, "%s %.*s %.*s", kind, SLICE_ARG(json_get_str(alias, "mount_accessor")),
-                  SLICE_ARG(name));
+    struct slice owner = record->name;
+    const int r = slice_eq(name, json_get_str(alias, "name"))
+                      ? 0
+                      : alias_owner(record->rq, kind, accessor, name, &owner);
 
-    if (!key.n)
-        return -ENOMEM;
-    if (!map_put(&x->aliases, key, x))
-        return 0;
+    if (r == -ENOENT) {
+        const struct slice key =
+            arena_fmt(&x->arena, "%d %.*s %.*s", kind, SLICE_ARG(accessor), SLICE_ARG(name));
+        if (!key.n || !map_put(&x->aliases, key, x))
+            return key.n ? 0 : -ENOMEM;
+    } else if (r < 0 || slice_eq(owner, record->name)) {
+        return r;
+    }
     return export_omit(record,
                        "alias %.*s differs from another only in case, so its logins MAY GAIN the "
                        "rights of that one",
@@ -178,7 +237,7 @@ static int export_entity(struct export_record *record)
         return r;
     json_each (alias, json_get(record->json, "aliases")) {
         const struct mount *m = mounts_by_accessor(mounts, json_get_str(alias, "mount_accessor"));
-        const int claimed = claim_alias(record, "entity", alias);
+        const int claimed = claim_alias(record, ENTITY, alias);
         if (claimed < 0)
             return claimed;
         if (claimed == EXPORT_OMITTED)
@@ -197,7 +256,7 @@ static int export_entity(struct export_record *record)
 static int export_group(struct export_record *record)
 {
     struct json *alias = json_get(record->json, "alias");
-    const int r = member_is_empty(alias) ? EXPORT_OMITTED : claim_alias(record, "group", alias);
+    const int r = member_is_empty(alias) ? EXPORT_OMITTED : claim_alias(record, GROUP, alias);
 
     if (r == 0)
         set_namespace(record->a, alias);

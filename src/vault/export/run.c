@@ -1,12 +1,13 @@
 #include "vault/export/export.h"
 
 #include "crypto/locked.h"
+#include "vault/core/scratch.h"
 #include "vault/engine/kv.h"
 #include "vault/import/access.h"
 
 /* The largest value is copied about ten times on its way into a file. */
 #define RECORD_ARENA_BYTES ((size_t)32 * STORE_VALUE_MAX)
-#define NAMES_BYTES_MAX    ((size_t)4 << 30) /* About 80 bytes for each alias. */
+#define NAMES_BYTES_MAX    ((size_t)4 << 30) /* About 80 bytes for each alias with capitals. */
 #define DROP_PAGES_RECORDS 10000 /* So many keep a few megabytes of the store resident. */
 
 static const struct export_kind no_kinds[] = {{NULL}};
@@ -385,23 +386,31 @@ static int walk(struct exporter *x)
 int export_run(const struct export_job *job, struct err *e)
 {
     cleanup_locked uint8_t *seed = locked_alloc(EXPORT_KEY_BYTES);
-    struct exporter x = {*job, e, .now_ns = clock_wall_ns(job->vault->clock), .seed = seed};
+    cleanup_close int fd = scratch_file(job->files->path, e);
+    struct exporter x = {*job, e, .now_ns = clock_wall_ns(job->vault->clock), .seed = seed,
+                         .scratch_fd = fd};
     const struct slice none = SLICE_LIT("");
 
+    if (fd < 0)
+        return fd;
     if (!seed)
         return err_set(e, -ENOMEM, "make a key");
     crypto_random(seed, EXPORT_KEY_BYTES);
     arena_init(&x.arena, NAMES_BYTES_MAX);
     import_map_init(&x.aliases);
     for (size_t p = 0; p < PACKERS; p++)
-        for (size_t i = 0; i < EXPORT_BUCKETS; i++)
-            buf_init(&x.buckets[p][i], STORE_VALUE_MAX);
+        for (size_t i = 0; i < EXPORT_BUCKETS; i++) {
+            buf_init(&x.buckets[p][i].newest, STORE_VALUE_MAX);
+            buf_init(&x.buckets[p][i].spilled, STORE_VALUE_MAX);
+        }
     int r = run_step(&x, export_keys_begin, none) ?: run_step(&x, export_tokens_begin, none);
     r = r ?: walk(&x) ?: run_step(&x, end_mounts, none) ?: run_step(&x, export_keys_end, none);
     report_tallies(&x);
     for (size_t p = 0; p < PACKERS; p++)
-        for (size_t i = 0; i < EXPORT_BUCKETS; i++)
-            buf_deinit(&x.buckets[p][i]);
+        for (size_t i = 0; i < EXPORT_BUCKETS; i++) {
+            buf_deinit(&x.buckets[p][i].newest);
+            buf_deinit(&x.buckets[p][i].spilled);
+        }
     aead_free(x.cipher);
     map_deinit(&x.aliases);
     map_deinit(&x.known_tokens);

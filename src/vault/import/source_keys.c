@@ -142,7 +142,8 @@ static int ask_service(struct auto_seal *seal, struct arena *a, struct slice cip
 }
 
 /* What the seal encrypts is a protobuf message. A cloud's service has encrypted only a key, under
- * which the ciphertext is. The nonce has a field or begins the ciphertext. Only ERR_UNAVAILABLE sets e. */
+ * which the ciphertext is. The nonce has a field or begins the ciphertext. Only ERR_UNAVAILABLE
+ * sets e. */
 static int open_blob(const struct source_keys *k, struct arena *a, struct slice blob,
                      struct slice *ret, struct err *e)
 {

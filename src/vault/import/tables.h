@@ -10,7 +10,9 @@ extern const struct member userpass_user_members[], cert_members[], cert_config_
     jwt_config_members[], jwt_role_members[], kubernetes_config_members[],
     kubernetes_role_members[], github_members[], github_map_members[];
 extern const struct member ldap_config_members[], ldap_group_members[], ldap_user_members[];
-extern const struct member aws_root_members[], aws_lease_members[], aws_role_members[], aws_static_role_members[], iam_client_members[], iam_identity_members[], iam_sts_members[], iam_role_members[];
+extern const struct member aws_root_members[], aws_lease_members[], aws_role_members[],
+    aws_static_role_members[], iam_client_members[], iam_identity_members[], iam_sts_members[],
+    iam_role_members[];
 extern const struct member ssh_role_members[];
 extern const struct member totp_key_members[];
 extern const struct member db_config_members[], db_role_members[], db_static_role_members[];

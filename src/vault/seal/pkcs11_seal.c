@@ -302,6 +302,6 @@ const struct seal_type pkcs11_seal_type = {.name = "pkcs11",
                                            .describe = pkcs11_describe,
                                            .wrap = pkcs11_wrap,
                                            .unwrap = pkcs11_unwrap,
-.decrypt = pkcs11_decrypt,
+                                           .decrypt = pkcs11_decrypt,
                                            .same_version = pkcs11_same_version,
                                            .swap_credentials = pkcs11_swap_credentials};

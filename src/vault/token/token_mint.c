@@ -26,9 +26,8 @@ static int choose_id(struct request *rq, const struct token *t, struct slice cus
         *ret = custom;
         return check_custom(rq, custom);
     }
-    struct slice name = token_is_root(t)
-                            ? ident_base62(rq->arena, TOKEN_RANDOM_CHARS)
-                            : ident_dated(rq->arena, rq->now_ns, TOKEN_RANDOM_CHARS);
+    struct slice name = token_is_root(t) ? ident_base62(rq->arena, TOKEN_RANDOM_CHARS)
+                                         : ident_dated(rq->arena, rq->now_ns, TOKEN_RANDOM_CHARS);
     *ret = arena_fmt(rq->arena, SERVICE_PREFIX "%.*s", SLICE_ARG(name));
     return name.n && ret->n ? 0 : -ENOMEM;
 }

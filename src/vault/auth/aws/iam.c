@@ -135,7 +135,8 @@ static int renew(struct request *rq, struct auth *auth)
     const struct slice name = json_get_str(auth->internal, "role_name");
     struct json *role = NULL;
     const bool is_imported = !json_get(auth->internal, "client_arn");
-    const char *arn = aws_member(rq->arena, auth->internal, is_imported ? "canonical_arn" : "client_arn");
+    const char *arn =
+        aws_member(rq->arena, auth->internal, is_imported ? "canonical_arn" : "client_arn");
     struct iam_principal p;
 
     if (!iam_principal_read(rq->arena, arn, &p))

@@ -9,7 +9,9 @@
 #define LINK_MEMBERS                                                                               \
     {"access_key", MEMBER_TEXT}, {"secret_key", MEMBER_TEXT}, {"iam_endpoint", MEMBER_TEXT},       \
         {"sts_endpoint", MEMBER_TEXT}, {"sts_region", MEMBER_TEXT}, {"max_retries", MEMBER_INT},   \
-        {"disable_automated_rotation", MEMBER_IGNORED}
+    {                                                                                              \
+        "disable_automated_rotation", MEMBER_IGNORED                                               \
+    }
 
 /* Without its mount's settings, a role would work with the server's own credentials, and would not
  * ask for iam_server_id_header_value. */
@@ -21,7 +23,8 @@ static int check_settings(struct import_record *record, const char *dir, const c
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     r = view_get(&record->rq->view, slice_str(key), &text);
-    return r == -ENOENT ? import_omit_record(record, dir, "the mount's settings are not imported") : r;
+    return r == -ENOENT ? import_omit_record(record, dir, "the mount's settings are not imported")
+                        : r;
 }
 
 /*
@@ -86,8 +89,8 @@ static int import_static_role(struct import_record *record)
     if (r != 0)
         return r;
     const int64_t due_s = (int64_t)(import_time_ns(key, "expiration") / NS_PER_S);
-    const int64_t rotated_s = due_s ? due_s - json_get_i64(role, "rotation_period", 0)
-                                    : (int64_t)(rq->now_ns / NS_PER_S);
+    const int64_t rotated_s =
+        due_s ? due_s - json_get_i64(role, "rotation_period", 0) : (int64_t)(rq->now_ns / NS_PER_S);
     json_set_cstr(role, "rotated_s", json_i64(rq->arena, rotated_s));
     json_set_cstr(role, "access_key", json_str(rq->arena, json_get_str(key, "access_key")));
     json_set_cstr(role, "secret_key", json_str(rq->arena, json_get_str(key, "secret_key")));
@@ -148,7 +151,8 @@ const struct member iam_role_members[] = {
  * aliases, and the ids that Vault has resolved. */
 static int import_login_role(struct import_record *record)
 {
-    static const char *const kept[] = {"role_id", "bound_iam_principal_id", "resolve_aws_unique_ids"};
+    static const char *const kept[] = {"role_id", "bound_iam_principal_id",
+                                       "resolve_aws_unique_ids"};
     struct request *rq = record->rq;
     const struct slice key = import_key_below(record, "role/");
     struct json *theirs = NULL;
