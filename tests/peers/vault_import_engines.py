@@ -48,7 +48,7 @@ class Source:
         """Writes an object that only HashiCorp's Vault takes, and that an import has to report."""
         if isinstance(self.server, OriginalVault):
             self.write(path, **fields)
-            self.omitted.append("/".join(path.split("/")[-2:]))
+            self.omitted.append("/" + path.split("/")[-1] + ":")
 
     def mount(self, kind):
         self.write(f"sys/mounts/{kind}", type=kind, config={"max_lease_ttl": "87600h"})
