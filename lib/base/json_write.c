@@ -128,7 +128,9 @@ static void put(struct json_writer *w, const void *p, size_t n)
 
 static void put_byte(struct json_writer *w, char c)
 {
-    if (w->failure == 0)
+    if (w->failure == 0 && w->out->n < w->out->cap)
+        w->out->p[w->out->n++] = (uint8_t)c;
+    else if (w->failure == 0)
         w->failure = buf_append_byte(w->out, (uint8_t)c);
 }
 
@@ -214,11 +216,27 @@ void json_write_array_end(struct json_writer *w)
     close_level(w, true);
 }
 
+/* Copies what needs neither an escape nor a larger buffer, and returns the rest. */
+static struct slice put_plain(struct json_writer *w, struct slice s)
+{
+    const uint8_t mask = w->flags & JSON_HTML ? 2 : 1;
+    const size_t most = MIN(s.n, w->out->cap - w->out->n);
+    uint8_t *to = w->out->p + w->out->n;
+    size_t n = 0;
+
+    for (; n < most && plain[s.p[n]] & mask; n++)
+        to[n] = s.p[n];
+    w->out->n += n;
+    return slice_skip(s, n);
+}
+
 static void put_quoted(struct json_writer *w, struct slice s)
 {
     put_byte(w, '"');
+    if (s.n && w->failure == 0)
+        s = put_plain(w, s);
     while (s.n && w->failure == 0) {
-        /* Mostly one turn: few strings hold anything to escape. Near max it takes what is left. */
+        /* Near max it takes what is left. */
         size_t room = w->out->max - w->out->n;
         room = MIN(MAX(s.n, (size_t)ESCAPE_MAX), room);
         w->failure = buf_reserve(w->out, room);

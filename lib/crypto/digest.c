@@ -118,11 +118,11 @@ static void hmac_parts(enum digest d, struct slice key, const struct slice *in, 
         sum_parts(d, &key, 1, pad);
     else if (key.n)
         memcpy(pad, key.p, key.n);
-    for (size_t i = 0; i < digests[d].block; i++)
+    for (size_t i = 0; i < sizeof pad; i++)
         pad[i] ^= 0x36;
     memcpy(parts + 1, in, n * sizeof(*in));
     sum_parts(d, parts, n + 1, inner);
-    for (size_t i = 0; i < digests[d].block; i++)
+    for (size_t i = 0; i < sizeof pad; i++)
         pad[i] ^= 0x36 ^ 0x5c;
     parts[1] = slice_of(inner, digests[d].bytes);
     sum_parts(d, parts, 2, out);

@@ -1,6 +1,7 @@
 #include "io/pool.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 
 #include "base/util.h"
@@ -9,9 +10,8 @@ struct worker {
     struct pool *pool;
     struct lane *lane;
     pthread_t thread;
-    pthread_cond_t wake;
+    sem_t wake;
     struct worker *next_idle;
-    bool woken;
 };
 
 struct queue {
@@ -33,6 +33,8 @@ struct pool {
     size_t length;
     bool draining;
     pthread_mutex_t lock;
+    struct worker *to_wake; /* These, and the loop, are woken when the lock is released. */
+    bool wakes_loop;
     struct queue finished;
     unsigned open; /* jobs handed over and not finished, also those put aside */
     struct lane lanes[POOL_LANES];
@@ -65,14 +67,30 @@ static struct pool_job *queue_pop(struct queue *q)
     return j;
 }
 
-static void wake_one(struct lane *l)
+/* A thread that was woken earlier would find the lock taken, and go to sleep again. */
+static void unlock(struct pool *p)
+{
+    struct worker *w = take_ptr(&p->to_wake), *next;
+    const bool wakes_loop = p->wakes_loop;
+
+    p->wakes_loop = false;
+    pthread_mutex_unlock(&p->lock);
+    if (wakes_loop)
+        uv_async_send(&p->async);
+    for (; w; w = next) {
+        next = w->next_idle;
+        sem_post(&w->wake);
+    }
+}
+
+static void wake_one(struct pool *p, struct lane *l)
 {
     struct worker *w = l->idle;
 
     l->idle = w->next_idle;
-    w->woken = true;
     l->active++;
-    pthread_cond_signal(&w->wake);
+    w->next_idle = p->to_wake;
+    p->to_wake = w;
 }
 
 static void *work(void *arg);
@@ -85,7 +103,7 @@ static int start_one(struct pool *p, struct lane *l)
 
     w->pool = p;
     w->lane = l;
-    pthread_cond_init(&w->wake, NULL);
+    sem_init(&w->wake, 0, 0);
     sigfillset(&all);
     sigdelset(&all, SIGBUS); /* these tell of the thread's own faults: base/map_fault.h */
     sigdelset(&all, SIGSEGV);
@@ -93,7 +111,7 @@ static int start_one(struct pool *p, struct lane *l)
     int r = -pthread_create(&w->thread, NULL, work, w);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (r < 0) {
-        pthread_cond_destroy(&w->wake);
+        sem_destroy(&w->wake);
         return r;
     }
     l->n++;
@@ -106,7 +124,7 @@ static void wake_some(struct pool *p, struct lane *l)
 {
     for (struct pool_job *j = l->waiting.first; j && l->active < l->active_max; j = j->next) {
         if (l->idle)
-            wake_one(l);
+            wake_one(p, l);
         else if (l->n == l->n_max || start_one(p, l) < 0)
             break; /* who runs now takes it later */
     }
@@ -116,16 +134,13 @@ static void wake_all(struct pool *p)
 {
     for (struct lane *l = p->lanes; l < p->lanes + POOL_LANES; l++)
         while (l->idle)
-            wake_one(l);
+            wake_one(p, l);
 }
 
 static void finish(struct pool *p, struct pool_job *j)
 {
-    bool first = !p->finished.first;
-
+    p->wakes_loop = !p->finished.first;
     queue_push(&p->finished, j);
-    if (first)
-        uv_async_send(&p->async);
     if (--p->open == 0 && p->stopping)
         wake_all(p);
 }
@@ -156,9 +171,10 @@ static void rest(struct pool *p, struct worker *w)
     l->active--;
     w->next_idle = l->idle;
     l->idle = w;
-    while (!w->woken)
-        pthread_cond_wait(&w->wake, &p->lock);
-    w->woken = false;
+    unlock(p);
+    while (sem_wait(&w->wake) < 0)
+        assert(errno == EINTR);
+    pthread_mutex_lock(&p->lock);
 }
 
 static void *work(void *arg)
@@ -171,7 +187,7 @@ static void *work(void *arg)
     for (;;) {
         struct pool_job *j = l->active <= l->active_max ? queue_pop(&l->waiting) : NULL;
         if (j) {
-            pthread_mutex_unlock(&p->lock);
+            unlock(p);
             enum pool_next next = j->run(j);
             pthread_mutex_lock(&p->lock);
             settle(p, j, next);
@@ -181,7 +197,7 @@ static void *work(void *arg)
             rest(p, w);
         }
     }
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
     return NULL;
 }
 
@@ -199,7 +215,7 @@ static void call_done(struct pool *p)
     pthread_mutex_lock(&p->lock);
     struct pool_job *j = p->finished.first;
     queue_init(&p->finished);
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
     for (; j; j = next) {
         next = j->next;
         j->done(j);
@@ -218,7 +234,7 @@ int pool_new(uv_loop_t *loop, unsigned threads, unsigned active, struct pool **r
     struct pool *p = xcalloc(1, sizeof *p);
 
     assert(threads > 0 && threads <= POOL_THREADS_MAX);
-    pthread_mutex_init(&p->lock, NULL);
+    p->lock = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
     queue_init(&p->gathered);
     queue_init(&p->finished);
     for (struct lane *l = p->lanes; l < p->lanes + POOL_LANES; l++) {
@@ -231,7 +247,7 @@ int pool_new(uv_loop_t *loop, unsigned threads, unsigned active, struct pool **r
     pthread_mutex_lock(&p->lock);
     if (r == 0)
         r = start_one(p, &p->lanes[POOL_QUICK]);
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
     *ret = p;
     return r;
 }
@@ -261,7 +277,7 @@ static unsigned threads_of(struct pool *p, const struct lane *l)
 {
     pthread_mutex_lock(&p->lock);
     unsigned n = l->n;
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
     return n;
 }
 
@@ -272,7 +288,7 @@ void pool_stop(struct pool *p, void (*closed)(void *ctx), void *ctx)
     p->stopping = true;
     if (p->open == 0)
         wake_all(p);
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
     for (struct lane *l = p->lanes; l < p->lanes + POOL_LANES; l++)
         for (unsigned i = 0; i < threads_of(p, l); i++)
             pthread_join(l->workers[i].thread, NULL);
@@ -296,7 +312,7 @@ void pool_free(struct pool *p)
         return;
     for (struct lane *l = p->lanes; l < p->lanes + POOL_LANES; l++)
         for (unsigned i = 0; i < l->n; i++)
-            pthread_cond_destroy(&l->workers[i].wake);
+            sem_destroy(&l->workers[i].wake);
     pthread_mutex_destroy(&p->lock);
     free(p);
 }
@@ -322,7 +338,7 @@ void pool_kick(struct pool *p)
         queue_push(&p->lanes[j->lane].waiting, j);
     for (struct lane *l = p->lanes; l < p->lanes + POOL_LANES; l++)
         wake_some(p, l);
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
     p->ngathered = 0;
 }
 
@@ -343,7 +359,7 @@ void pool_resume(struct pool_job *j)
 
     pthread_mutex_lock(&p->lock);
     enter(p, j);
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
 }
 
 size_t pool_thread_index(void)
@@ -364,5 +380,5 @@ void pool_wait(void *pool, bool begin)
     } else {
         self->lane->active++; /* at once: what it holds must not wait for others */
     }
-    pthread_mutex_unlock(&p->lock);
+    unlock(p);
 }

@@ -243,11 +243,11 @@ int tls_conn_feed(struct tls_conn *t, struct slice in, struct buf *plain, struct
         if (buf_reserve(plain, READ_STEP) < 0)
             return err_set(e, ERR_LIMIT, "TLS: too much at once");
         int r = SSL_read_ex(t->ssl, plain->p + plain->n, READ_STEP, &n);
-        if (r == 1) {
-            plain->n += n;
+        plain->n += r == 1 ? n : 0;
+        if (r == 1 && (t->in.n || SSL_has_pending(t->ssl)))
             continue;
-        }
-        switch (SSL_get_error(t->ssl, r)) {
+        /* One more read would allocate a record's buffer, only to find no input. */
+        switch (r == 1 ? SSL_ERROR_WANT_READ : SSL_get_error(t->ssl, r)) {
         case SSL_ERROR_WANT_READ:
             if (t->key_updates > KEY_UPDATES + t->received / KEY_UPDATE_OF)
                 return err_set(e, ERR_LIMIT, "TLS: too many key updates");

@@ -78,12 +78,28 @@ static int magnitude(const struct decimal *d, uint64_t *ret)
     return 0;
 }
 
+/* Most numbers are up to 19 plain digits, which cannot overflow. */
+static bool read_plain(struct slice s, uint64_t *ret)
+{
+    uint64_t v = 0;
+    size_t n = 0;
+
+    for (; n < MIN(s.n, (size_t)19) && s.p[n] >= '0' && s.p[n] <= '9'; n++)
+        v = v * 10 + (uint8_t)(s.p[n] - '0');
+    *ret = v;
+    return n == s.n;
+}
+
 int json_to_i64(const struct json *v, int64_t *ret)
 {
     uint64_t n;
 
     if (!v || v->kind != JSON_NUM)
         return -EINVAL;
+    if (read_plain(v->text, &n) && n <= INT64_MAX) {
+        *ret = (int64_t)n;
+        return 0;
+    }
     struct decimal d = split(v->text);
     int r = magnitude(&d, &n);
     if (r < 0)

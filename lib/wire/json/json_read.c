@@ -37,9 +37,9 @@ static int fail_limit(struct reader *r, const char *what)
 }
 
 /* Line ends stand only between tokens, so they are counted only here. */
-static void skip_blanks(struct reader *r)
+static inline void skip_blanks(struct reader *r)
 {
-    for (; r->p < r->end; r->p++) {
+    for (; r->p < r->end && *r->p <= ' '; r->p++) {
         if (*r->p == '\n') {
             r->line++;
             r->line_start = r->p + 1;
@@ -57,13 +57,14 @@ static bool at(const struct reader *r, uint8_t c)
 #define EACH_BYTE(c)     (0x0101010101010101ULL * (c))
 #define HAS_ZERO_BYTE(v) (((v) - EACH_BYTE(1)) & ~(v) & EACH_BYTE(0x80))
 
-/* Whether eight bytes are printable ASCII without quote and backslash. */
-static bool all_plain(uint64_t v)
+/* How many of eight bytes, from the lowest, are printable ASCII without quote and backslash. */
+static unsigned count_plain(uint64_t v)
 {
     uint64_t control = (v - EACH_BYTE(0x20)) | v; /* a byte below 0x20 borrows into its top bit */
+    uint64_t other = (control & EACH_BYTE(0x80)) | HAS_ZERO_BYTE(v ^ EACH_BYTE('"')) |
+                     HAS_ZERO_BYTE(v ^ EACH_BYTE('\\'));
 
-    return !((control & EACH_BYTE(0x80)) | HAS_ZERO_BYTE(v ^ EACH_BYTE('"')) |
-             HAS_ZERO_BYTE(v ^ EACH_BYTE('\\')));
+    return other ? (unsigned)__builtin_ctzll(other) / 8 : 8;
 }
 
 /* From behind the opening quote to the closing one. *ret_plain: nothing in it needs decoding. */
@@ -73,8 +74,8 @@ static int find_quote(struct reader *r, struct slice *ret, bool *ret_plain)
 
     *ret_plain = true;
     for (;;) {
-        while (r->end - r->p >= 8 && all_plain(get_le64(r->p)))
-            r->p += 8;
+        for (unsigned n = 8; n == 8 && r->end - r->p >= 8; r->p += n)
+            n = count_plain(get_le64(r->p));
         if (r->p == r->end)
             return fail(r, "'\"' at the end of a string");
         if (*r->p == '"')
@@ -252,8 +253,10 @@ static int skip_digits(struct reader *r)
 {
     if (!at_digit(r))
         return fail(r, "a digit");
-    while (at_digit(r))
-        r->p++;
+    const uint8_t *p = r->p;
+    while (p < r->end && *p >= '0' && *p <= '9')
+        p++;
+    r->p = p;
     return 0;
 }
 

@@ -139,7 +139,7 @@ static int make(const struct device_kind *kind, const struct json *record,
     d->kind = kind;
     d->head = *stored;
     d->stored_seq = stored->seq;
-    pthread_mutex_init(&d->mutex, NULL);
+    d->mutex = (pthread_mutex_t)PTHREAD_ADAPTIVE_MUTEX_INITIALIZER_NP;
     r = fill(d, record, options, e);
     if (r < 0)
         device_free(take_ptr(&d));

@@ -68,14 +68,21 @@ void emit_tree(struct emit *m, const char *key, const struct json *v)
     json_write_tree(&m->w, v);
 }
 
-static void put_hmac(struct json_writer *w, struct slice salt, struct slice v)
+static void put_hmac(struct emit *m, struct json_writer *w, struct slice v)
 {
-    char text[AUDIT_HMAC_CHARS + 2];
+    struct hashed other, *h = m->first;
 
-    /* Nothing in it needs an escape. */
-    text[0] = text[AUDIT_HMAC_CHARS + 1] = '"';
-    audit_hmac(salt, v, text + 1);
-    json_write_raw(w, slice_of(text, sizeof text));
+    /* No value changes while an entry is made, so its address tells it. */
+    while (h < m->first + m->nfirst && (h->value.p != v.p || h->value.n != v.n))
+        h++;
+    if (h == m->first + m->nfirst) {
+        h = m->nfirst < ARRAY_LEN(m->first) ? &m->first[m->nfirst++] : &other;
+        h->value = v;
+        /* Nothing in it needs an escape. */
+        h->text[0] = h->text[AUDIT_HMAC_CHARS + 1] = '"';
+        audit_hmac(m->format->salt, v, h->text + 1);
+    }
+    json_write_raw(w, slice_of(h->text, sizeof h->text));
 }
 
 void emit_hashed(struct emit *m, struct slice v)
@@ -83,7 +90,7 @@ void emit_hashed(struct emit *m, struct slice v)
     if (m->format->raw)
         json_write_str(&m->w, v);
     else
-        put_hmac(&m->w, m->format->salt, v);
+        put_hmac(m, &m->w, v);
 }
 
 void emit_secret(struct emit *m, const char *key, struct slice v)
@@ -118,7 +125,7 @@ static void put_text(struct emit *m, struct json_writer *w, struct slice text, b
     if (clear)
         json_write_str(w, text);
     else
-        put_hmac(w, m->format->salt, text);
+        put_hmac(m, w, text);
 }
 
 static void put_children(struct emit *m, struct json_writer *w, const struct json *v, bool clear)

@@ -11,6 +11,12 @@ struct emit {
     struct json_writer w;
     const struct audit_format *format;
     struct arena *scratch;
+    /* The first values that were hashed. They are the token and its accessor, which come twice. */
+    struct hashed {
+        struct slice value;
+        char text[AUDIT_HMAC_CHARS + 2];
+    } first[2];
+    size_t nfirst;
 };
 
 void emit_begin(struct emit *m, const char *key);

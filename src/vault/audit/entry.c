@@ -6,6 +6,8 @@
 #include "vault/core/vault.h"
 #include "vault/token/token.h"
 
+#define ENTRY_USUAL_BYTES 2048 /* It spares the buffer ten steps of growth. */
+
 /* A token's or a login's own side of things, as both forms of "auth" show it. */
 struct who {
     struct slice token, accessor, display_name, entity_id;
@@ -340,8 +342,8 @@ static void put_response(struct emit *m, const struct request *rq)
 static void begin(struct emit *m, const struct audit_format *f, struct arena *scratch,
                   struct buf *out, uint64_t now_ns, const char *type)
 {
-    m->format = f;
-    m->scratch = scratch;
+    *m = (struct emit){.format = f, .scratch = scratch};
+    (void)buf_reserve(out, ENTRY_USUAL_BYTES);
     json_write_init(&m->w, out, JSON_HTML);
     json_write_object(&m->w);
     emit_time(m, "time", now_ns, true);

@@ -1,77 +1,77 @@
 #include "vault/core/inflight.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 
-#define CLIENT_MAX 64 /* an entity's id has 36 */
+#define SHARDS     64 /* So many that two processors seldom want the same lock. */
+#define CLIENT_MAX 64 /* An entity's id has 36. */
 
-static struct slot {
-    _Alignas(64) pthread_mutex_t lock;
-    const struct request *rq; /* NULL: at rest */
-    struct slice path; /* as it was asked for: what works on leases puts others in its place */
+struct inflight_entry {
+    struct list node;
+    struct inflight shown;
     char client[CLIENT_MAX];
-    size_t nclient;
-} slots[INFLIGHT_MAX] = {[0 ... INFLIGHT_MAX - 1] = {.lock = PTHREAD_MUTEX_INITIALIZER}};
+};
 
-static _Atomic unsigned threads;
-static _Thread_local struct slot *own;
+static struct shard {
+    _Alignas(64) pthread_mutex_t lock;
+    struct list requests;
+} shards[SHARDS] = {[0 ... SHARDS - 1] = {.lock = PTHREAD_MUTEX_INITIALIZER}};
 
-/* NULL when there are more threads than slots. */
-static struct slot *slot_of_thread(void)
+static struct shard *lock(size_t i)
 {
-    if (!own) {
-        unsigned i = atomic_load(&threads);
-        while (i < INFLIGHT_MAX && !atomic_compare_exchange_weak(&threads, &i, i + 1))
-            ;
-        own = i < INFLIGHT_MAX ? &slots[i] : NULL;
-    }
-    return own;
+    struct shard *s = &shards[i % SHARDS];
+
+    pthread_mutex_lock(&s->lock);
+    if (!s->requests.next)
+        list_init(&s->requests);
+    return s;
 }
 
-static void set(const struct request *rq)
+static struct shard *lock_shard_of(const struct request *rq)
 {
-    struct slot *s = slot_of_thread();
+    return lock((uintptr_t)rq / sizeof *rq);
+}
 
-    if (!s)
+void inflight_enter(struct request *rq)
+{
+    struct inflight_entry *f = rq->inflight = arena_alloc(rq->arena, sizeof *f);
+
+    if (!f)
         return;
-    pthread_mutex_lock(&s->lock);
-    s->rq = rq;
-    s->path = rq ? rq->path : SLICE_EMPTY;
-    s->nclient = 0;
+    f->shown = (struct inflight){rq, rq->path};
+    list_init(&f->node);
+    struct shard *s = lock_shard_of(rq);
+    list_add_tail(&s->requests, &f->node);
     pthread_mutex_unlock(&s->lock);
 }
 
-void inflight_enter(const struct request *rq)
+void inflight_leave(struct request *rq)
 {
-    set(rq);
-}
+    struct inflight_entry *f = take_ptr(&rq->inflight);
 
-void inflight_leave(void)
-{
-    set(NULL);
-}
-
-void inflight_client(struct slice id)
-{
-    struct slot *s = slot_of_thread();
-
-    if (!s || !id.n || id.n > CLIENT_MAX)
+    if (!f)
         return;
-    pthread_mutex_lock(&s->lock);
-    memcpy(s->client, id.p, id.n);
-    s->nclient = id.n;
+    struct shard *s = lock_shard_of(rq);
+    list_del(&f->node);
+    pthread_mutex_unlock(&s->lock);
+}
+
+void inflight_client(struct request *rq, struct slice id)
+{
+    struct inflight_entry *f = rq->inflight;
+
+    if (!f || !id.n || id.n > CLIENT_MAX)
+        return;
+    struct shard *s = lock_shard_of(rq);
+    f->shown.client = slice_of(memcpy(f->client, id.p, id.n), id.n);
     pthread_mutex_unlock(&s->lock);
 }
 
 void inflight_each(void (*cb)(void *ctx, const struct inflight *f), void *ctx)
 {
-    unsigned n = atomic_load(&threads);
-
-    for (unsigned i = 0; i < n; i++) {
-        struct slot *s = &slots[i];
-        pthread_mutex_lock(&s->lock);
-        if (s->rq)
-            cb(ctx, &(struct inflight){s->rq, s->path, slice_of(s->client, s->nclient)});
+    for (size_t i = 0; i < SHARDS; i++) {
+        struct shard *s = lock(i);
+        list_for_each (it, &s->requests)
+            cb(ctx, &container_of(it, struct inflight_entry, node)->shown);
         pthread_mutex_unlock(&s->lock);
     }
 }

@@ -7,13 +7,11 @@
 
 #include "vault/core/request.h"
 
-#define INFLIGHT_MAX 320 /* threads that are seen: all of the pool's, and some */
-
-/* Around a request's way, on its thread; rq->id, path and peer stay as they are meanwhile. */
-void inflight_enter(const struct request *rq);
-void inflight_leave(void);
+/* Around a request's way; rq->id, path and peer stay as they are meanwhile. */
+void inflight_enter(struct request *rq);
+void inflight_leave(struct request *rq);
 /* Who asks, once that is known. */
-void inflight_client(struct slice id);
+void inflight_client(struct request *rq, struct slice id);
 
 struct inflight {
     const struct request *rq; /* only id, http, peer and now_ns may be looked at */

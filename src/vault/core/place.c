@@ -35,8 +35,19 @@ void place_wait(const struct vault *v, bool begin)
         v->conf.on_wait(v->conf.wait_ctx, begin);
 }
 
+static void resume(void *job)
+{
+    pool_resume(job);
+}
+
 enum pool_next place_move(struct request *rq)
 {
+    if (rq->commit.pending) {
+        write_priority_set(rq->commit.priority);
+        store_commit_async(rq->root.txn, resume, rq->job);
+        write_priority_set(WRITE_DATA);
+        return POOL_ASIDE;
+    }
     rq->moves = false;
     if (outside_line_up(rq))
         return POOL_ASIDE;

@@ -36,6 +36,7 @@
 #include "base/err.h"
 #include "base/list.h"
 #include "vault/store/memo.h"
+#include "vault/store/reserve.h"
 #include "vault/store/view.h"
 #include "wire/http/http.h"
 #include "wire/json/json.h"
@@ -191,6 +192,13 @@ struct standby_state {
     enum { STANDBY_RESPOND, STANDBY_WAIT, STANDBY_FORWARD } next;
 };
 
+/* What server/way.c keeps of a request that waits for its commit without a thread. */
+struct commit_state {
+    bool pending;
+    int result; /* The handler's. */
+    enum write_priority priority;
+};
+
 struct request {
     struct vault *vault;
     struct arena *arena;
@@ -215,11 +223,12 @@ struct request {
     struct slice captures[REQUEST_CAPTURES_MAX]; /* what the pattern's names matched, in order */
     struct slice capture_names[REQUEST_CAPTURES_MAX];
     size_t ncaptures;
-    struct field_value *values;        /* of route->fields, by index */
-    bool is_root;                      /* holds the root policy */
-    const struct token *token;         /* NULL: unauthenticated */
-    struct slice token_id;             /* as the client sent it; a secret */
-    const struct acl *acl;             /* NULL: unauthenticated */
+    struct field_value *values; /* of route->fields, by index */
+    void *existing;             /* What the route's exists has loaded for the handler, or NULL. */
+    bool is_root;               /* holds the root policy */
+    const struct token *token;  /* NULL: unauthenticated */
+    struct slice token_id;      /* as the client sent it; a secret */
+    const struct acl *acl;      /* NULL: unauthenticated */
     const struct acl_verdict *verdict; /* what it said of the request; NULL: it was not asked */
     int64_t wrap_ttl_s;                /* asked for; 0: no wrapping */
     bool wrap_jwt;                     /* the wrapping token as a JWT */
@@ -227,9 +236,12 @@ struct request {
     struct pool_job *job; /* of the pool that runs it; NULL: of our own making */
     struct outside_state outside;
     struct standby_state standby;
-    bool moves;   /* this attempt does not count: it has to run elsewhere */
-    bool slow;    /* namely among those that are slow by design */
-    bool counted; /* the rate limits know it */
+    struct commit_state commit;
+    struct inflight_entry *inflight;
+    uint64_t began_ns; /* On the monotonic clock, for the metrics. */
+    bool moves;        /* this attempt does not count: it has to run elsewhere */
+    bool slow;         /* namely among those that are slow by design */
+    bool counted;      /* the rate limits know it */
     struct quota_headers quota;
     unsigned attempt; /* 0: the first; later ones follow conflicts */
     bool audited;     /* the devices know the request */

@@ -348,6 +348,7 @@ static int check_same_object(struct request *rq)
 
 static int tell_create(struct request *rq)
 {
+    rq->existing = NULL;
     int r = rq->op == OP_UPDATE && rq->route->exists ? rq->route->exists(rq) : 1;
 
     if (r == 0)

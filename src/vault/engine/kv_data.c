@@ -13,6 +13,8 @@ static int data_exists(struct request *rq)
     struct kv_meta m;
     int r = kv_meta_load(rq, path_of(rq), &m);
 
+    if (r == 0)
+        rq->existing = arena_dup(rq->arena, &m, sizeof m);
     return r == -ENOENT ? 0 : r < 0 ? r : m.current > 0;
 }
 
@@ -161,7 +163,9 @@ static int load_for_write(struct request *rq, struct kv_meta *m, struct kv_confi
 {
     int r = kv_config_load(rq, c);
 
-    if (r == 0)
+    if (r == 0 && rq->existing)
+        *m = *(struct kv_meta *)take_ptr(&rq->existing);
+    else if (r == 0)
         r = kv_meta_load(rq, path_of(rq), m);
     if (r == -ENOENT) {
         m->versions = arena_alloc(rq->arena, sizeof *m->versions);

@@ -4,6 +4,8 @@
 #include "vault/engine/kv.h"
 #include "vault/token/token.h"
 
+#define META_USUAL_BYTES 1000 /* Enough for the default number of versions. */
+
 static struct slice meta_key(struct request *rq, struct slice path)
 {
     return view_keyf(&rq->view, "meta/%.*s", (int)path.n, (const char *)path.p);
@@ -50,46 +52,67 @@ int kv_meta_load(struct request *rq, struct slice path, struct kv_meta *ret)
     return 0;
 }
 
-static struct json *version_stored(struct arena *a, const struct kv_version *v)
+static void write_number(struct json_writer *w, const char *key, int64_t n)
 {
-    struct json *o = json_obj(a);
-
-    json_set_cstr(o, "n", json_i64(a, v->n));
-    json_set_cstr(o, "created", json_i64(a, (int64_t)v->created_ns));
-    if (v->deletion_ns)
-        json_set_cstr(o, "deletion", json_i64(a, (int64_t)v->deletion_ns));
-    if (v->destroyed)
-        json_set_cstr(o, "destroyed", json_bool(a, true));
-    if (v->created_by)
-        json_set_cstr(o, "by", json_clone(a, v->created_by));
-    if (v->deleted_by)
-        json_set_cstr(o, "deleted_by", json_clone(a, v->deleted_by));
-    return o;
+    json_write_key(w, slice_str(key));
+    json_write_i64(w, n);
 }
 
+static void write_if_any(struct json_writer *w, const char *key, const struct json *value)
+{
+    if (!value)
+        return;
+    json_write_key(w, slice_str(key));
+    json_write_tree(w, value);
+}
+
+static void write_if_true(struct json_writer *w, const char *key, bool truth)
+{
+    write_if_any(w, key, truth ? &(struct json){.kind = JSON_BOOL, .truth = true} : NULL);
+}
+
+static void write_version(struct json_writer *w, const struct kv_version *v)
+{
+    json_write_object(w);
+    write_number(w, "n", v->n);
+    write_number(w, "created", (int64_t)v->created_ns);
+    if (v->deletion_ns)
+        write_number(w, "deletion", (int64_t)v->deletion_ns);
+    write_if_true(w, "destroyed", v->destroyed);
+    write_if_any(w, "by", v->created_by);
+    write_if_any(w, "deleted_by", v->deleted_by);
+    json_write_object_end(w);
+}
+
+/* Every write saves all versions again, so no tree is built for them. */
 int kv_meta_save(struct request *rq, struct slice path, const struct kv_meta *m)
 {
-    struct arena *a = rq->arena;
-    struct json *o = json_obj(a), *versions = json_arr(a);
+    cleanup_buf struct buf text = {.max = REQUEST_ARENA_BYTES};
+    struct json_writer w;
 
-    json_set_cstr(o, "current", json_i64(a, m->current));
-    json_set_cstr(o, "oldest", json_i64(a, m->oldest));
-    json_set_cstr(o, "created", json_i64(a, (int64_t)m->created_ns));
-    json_set_cstr(o, "updated", json_i64(a, (int64_t)m->updated_ns));
+    (void)buf_reserve(&text, META_USUAL_BYTES);
+    json_write_init(&w, &text, 0);
+    json_write_object(&w);
+    write_number(&w, "current", m->current);
+    write_number(&w, "oldest", m->oldest);
+    write_number(&w, "created", (int64_t)m->created_ns);
+    write_number(&w, "updated", (int64_t)m->updated_ns);
     if (m->max_versions)
-        json_set_cstr(o, "max_versions", json_i64(a, m->max_versions));
-    if (m->cas_required)
-        json_set_cstr(o, "cas_required", json_bool(a, true));
+        write_number(&w, "max_versions", m->max_versions);
+    write_if_true(&w, "cas_required", m->cas_required);
     if (m->delete_after_s)
-        json_set_cstr(o, "delete_after", json_i64(a, m->delete_after_s));
-    if (m->updated_by)
-        json_set_cstr(o, "by", json_clone(a, m->updated_by));
-    if (m->custom)
-        json_set_cstr(o, "custom", json_clone(a, m->custom));
+        write_number(&w, "delete_after", m->delete_after_s);
+    write_if_any(&w, "by", m->updated_by);
+    write_if_any(&w, "custom", m->custom);
+    json_write_key(&w, SLICE_LIT("versions"));
+    json_write_array(&w);
     for (size_t i = 0; i < m->nversions; i++)
-        json_add(versions, version_stored(a, &m->versions[i]));
-    json_set_cstr(o, "versions", versions);
-    return view_put_json(&rq->view, meta_key(rq, path), o);
+        write_version(&w, &m->versions[i]);
+    json_write_array_end(&w);
+    json_write_object_end(&w);
+    if (json_write_finish(&w) < 0 || arena_failed(rq->arena))
+        return -ENOMEM;
+    return view_put(&rq->view, meta_key(rq, path), buf_slice(&text));
 }
 
 struct kv_version *kv_meta_find(const struct kv_meta *m, int64_t n)

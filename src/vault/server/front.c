@@ -317,7 +317,8 @@ static enum pool_next run(struct pool_job *j)
     if (!keep_body(c))
         return POOL_DONE;
     if (!handle(c)) {
-        memo_release(c->front->vault->memo, &rq->held);
+        if (!rq->commit.pending)
+            memo_release(c->front->vault->memo, &rq->held);
         if (rq->standby.next == STANDBY_FORWARD)
             encode(c);
         return rq->standby.next == STANDBY_RESPOND ? place_move(rq) : POOL_DONE;

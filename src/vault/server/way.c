@@ -31,6 +31,8 @@
 #include "vault/token/token.h"
 
 #define ATTEMPTS_MAX 200 /* conflicts in a row; each means that another request got ahead */
+#define ASYNC_BYTES_MAX                                                                            \
+    (128U << 10) /* A request with more memory keeps its thread while it commits. */
 
 static const char denied[] = "1 error occurred:\n\t* permission denied\n\n";
 
@@ -138,7 +140,7 @@ static int authenticate(struct request *rq)
     }
     if (rq->token->entity_id.n && identity_disabled(rq, rq->token->entity_id))
         return refuse(rq);
-    inflight_client(rq->token->entity_id);
+    inflight_client(rq, rq->token->entity_id);
     return load_acl(rq);
 }
 
@@ -420,6 +422,23 @@ static int process_on_standby(struct request *rq)
     return -EAGAIN;
 }
 
+/* A thread for each write that waits would cost more than the write. But whatever has an effect
+ * outside the store may hold a lock until its commit ends, and so keeps its thread. */
+static bool commits_async(const struct request *rq)
+{
+    return store_dirty(rq->root.txn) && rq->job && rq->job->lane == POOL_QUICK && !rq->attempt &&
+           !rq->moves && !rq->undo && !rq->outside.at && rq->mount &&
+           rq->mount->engine != &sys_engine && rq->arena->used <= ASYNC_BYTES_MAX &&
+           !arena_failed(rq->arena);
+}
+
+static int end_async_commit(struct request *rq)
+{
+    rq->commit.pending = false;
+    write_priority_set(rq->commit.priority);
+    return vault_internal_end(rq, rq->commit.result);
+}
+
 static int attempt(struct request *rq, bool active)
 {
     struct vault *v = rq->vault;
@@ -432,6 +451,10 @@ static int attempt(struct request *rq, bool active)
     r = vault_sealed(v) || recovery_mode_is_on(v) ? process_sealed(rq)
         : active                                  ? process(rq)
                                                   : process_on_standby(rq);
+    if (r >= 0 && active && commits_async(rq)) {
+        rq->commit = (struct commit_state){true, r, write_priority_set(WRITE_DATA)};
+        return REQ_ELSEWHERE;
+    }
     return vault_internal_end(rq, rq->moves ? REQ_ELSEWHERE : r);
 }
 
@@ -546,7 +569,7 @@ static int try_all(struct request *rq, bool active)
 {
     struct arena mark;
     bool marked = false;
-    int r = -EAGAIN;
+    int r = rq->commit.pending ? end_async_commit(rq) : -EAGAIN;
 
     for (unsigned first = rq->attempt; r == -EAGAIN && rq->attempt < first + ATTEMPTS_MAX;
          rq->attempt++) {
@@ -580,7 +603,7 @@ static void time_route(const struct request *rq, uint64_t began_ns)
 /* Whether it has come to its answer. */
 static bool handle(struct request *rq, bool active)
 {
-    struct metric_timer timer = metric_timer_begin(TIME_HANDLE_REQUEST);
+    struct metric_timer timer = {TIME_HANDLE_REQUEST, rq->began_ns};
     int r = try_all(rq, active);
 
     if (r == REQ_ELSEWHERE)
@@ -604,13 +627,13 @@ static bool handle(struct request *rq, bool active)
     return true;
 }
 
-bool vault_handle(struct vault *v, struct request *rq)
+/* Returns whether this node serves the request as the active one. */
+static bool enter(struct vault *v, struct request *rq)
 {
-    bool again = rq->counted, done = true;
-
     rq->vault = v;
-    if (again || !rq->now_ns) /* what it has waited for its place is no part of its time */
+    if (rq->counted || !rq->now_ns) /* what it has waited for its place is no part of its time */
         rq->now_ns = clock_wall_ns(v->clock);
+    rq->began_ns = clock_mono_ns(&clock_system);
     if (!rq->id[0])
         ident_uuid(rq->id);
     inflight_enter(rq);
@@ -618,9 +641,19 @@ bool vault_handle(struct vault *v, struct request *rq)
     bool active = standby_admit(rq);
     if (!active && rq->standby.current)
         rq->standby.current = standby_follow_settings(v);
+    return active;
+}
+
+bool vault_handle(struct vault *v, struct request *rq)
+{
+    bool again = rq->counted, done = true;
+    const bool active = rq->commit.pending || enter(v, rq);
+
     /* Only the active node knows the current quotas. */
     if (again || !active || quotas_check(rq, &rq->quota) == 0)
         done = handle(rq, active);
+    if (rq->commit.pending)
+        return false;
     if (active)
         cluster_leave(v->cluster);
     if (rq->standby.next != STANDBY_RESPOND) { /* If it comes back, it is as a new request. */
@@ -633,6 +666,6 @@ bool vault_handle(struct vault *v, struct request *rq)
         quotas_add_headers(rq, &rq->quota);
     write_priority_set(WRITE_DATA);
     outside_leave(rq);
-    inflight_leave();
+    inflight_leave(rq);
     return done;
 }

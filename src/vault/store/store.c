@@ -72,6 +72,8 @@ void store_abort(struct store_txn *t)
 
 int store_commit(struct store_txn *t)
 {
+    if (t->done)
+        return t->result;
     /* Before it waits: the snapshot would keep LMDB from using pages again. */
     store_release_reader(t);
     return t->writes.n ? store_commit_queued(t) : 0;

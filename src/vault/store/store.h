@@ -74,6 +74,10 @@ void store_abort(struct store_txn *t);
 /* 0: durable (a transaction without writes: at once). -EAGAIN: conflict, run again. -ENOSPC: disk
  * or map full; -EIO and others: not written. Ends the transaction in every case. */
 int store_commit(struct store_txn *t);
+/* Commits a transaction that has writes, and mostly returns without waiting for that. done(ctx) is
+ * called once, on any thread and maybe before this returns, and must not block. After that,
+ * store_commit gives the result. */
+void store_commit_async(struct store_txn *t, void (*done)(void *ctx), void *ctx);
 
 /* The value, own writes included, until the transaction ends. 0, -ENOENT (also for what is no key),
  * -EIO, -ENOMEM (arena). Recorded: somebody else's write of that key makes the commit conflict. */

@@ -1,6 +1,7 @@
 /*
  * Group commit. Whoever finds the queue empty commits; who comes while it does waits, and the first
- * of them commits for all of them next.
+ * of them commits for all of them next. An asynchronous commit leaves its turn to a thread of the
+ * store.
  */
 #include <sys/statvfs.h>
 
@@ -8,6 +9,8 @@
 #include "vault/store/store_internal.h"
 
 #define NO_SPACE_BYTES (1u << 20) /* a disk with less free has no space, whatever errno said */
+#define ASYNC_MAX                                                                                  \
+    1024 /* Further commits hold their threads, which bounds the memory behind a slow disk. */
 
 static int read_order(const void *x, const void *y)
 {
@@ -200,7 +203,9 @@ static void answer(struct store_txn *first, const struct store_txn *me)
     for (struct store_txn *t = first; t; t = next) {
         next = t->next;
         t->done = true;
-        if (t != me)
+        if (t->on_done)
+            t->on_done(t->done_ctx);
+        else if (t != me)
             sem_post(&t->wake);
     }
 }
@@ -223,6 +228,8 @@ static struct store_txn *take_batch(struct store *s)
     }
     s->queue = last->next;
     last->next = NULL;
+    for (const struct store_txn *t = first; t; t = t->next)
+        s->nasync -= t->on_done != NULL;
     if (!s->queue)
         s->queue_end = &s->queue;
     return first;
@@ -260,26 +267,30 @@ static struct store_txn *end_batch(struct store *s)
     return next;
 }
 
-static void wait_woken(struct store_txn *t)
+static void wait_woken(sem_t *wake)
 {
-    while (sem_wait(&t->wake) < 0)
+    while (sem_wait(wake) < 0)
         assert(errno == EINTR);
 }
 
-static void commit_or_wait(struct store *s, struct store_txn *t)
+static void take_turn(struct store *s, const struct store_txn *me)
 {
-    if (!enqueue(s, t))
-        wait_woken(t);
-    if (t->done)
-        return;
     struct store_txn *first = begin_batch(s);
 
     commit_batch(s, first);
     struct store_txn *next = end_batch(s);
 
-    answer(first, t);
+    answer(first, me);
     if (next)
-        sem_post(&next->wake);
+        sem_post(next->on_done ? &s->committer_wake : &next->wake);
+}
+
+static void commit_or_wait(struct store *s, struct store_txn *t)
+{
+    if (!enqueue(s, t))
+        wait_woken(&t->wake);
+    if (!t->done)
+        take_turn(s, t);
 }
 
 void store_limit_sizes(struct store *s, int64_t entry_max, int64_t transaction_max)
@@ -296,15 +307,16 @@ static bool is_too_large(const struct store *s, const struct store_txn *t)
     return s->transaction_max > 0 && t->bytes > (uint64_t)s->transaction_max;
 }
 
-int store_commit_queued(struct store_txn *t)
+static int prepare(struct store_txn *t)
 {
-    struct store *s = t->s;
-
     if (t->nreads >= STORE_READS_MANY)
         qsort(t->reads, t->nreads, sizeof *t->reads, read_order);
     t->priority = reserve_priority(t);
-    if (t->priority == WRITE_DATA && !t->replaces && is_too_large(s, t))
-        return -EFBIG;
+    return t->priority == WRITE_DATA && !t->replaces && is_too_large(t->s, t) ? -EFBIG : 0;
+}
+
+static int commit_and_wait(struct store *s, struct store_txn *t)
+{
     sem_init(&t->wake, 0, 0);
     if (s->on_wait)
         s->on_wait(s->wait_ctx, true);
@@ -313,4 +325,60 @@ int store_commit_queued(struct store_txn *t)
         s->on_wait(s->wait_ctx, false);
     sem_destroy(&t->wake);
     return t->result;
+}
+
+int store_commit_queued(struct store_txn *t)
+{
+    return prepare(t) ?: commit_and_wait(t->s, t);
+}
+
+static void *run_committer(void *store)
+{
+    struct store *s = store;
+
+    for (wait_woken(&s->committer_wake); !s->closing; wait_woken(&s->committer_wake))
+        take_turn(s, NULL);
+    return NULL;
+}
+
+/* Returns false if the caller has to wait after all. On an idle store that is the quickest way. */
+static bool enqueue_async(struct store *s, struct store_txn *t, void (*done)(void *ctx), void *ctx)
+{
+    pthread_mutex_lock(&s->queue_mu);
+    if (s->committing && !s->has_committer) {
+        sem_init(&s->committer_wake, 0, 0);
+        s->has_committer = pthread_create(&s->committer, NULL, run_committer, s) == 0;
+    }
+    const bool queued = s->committing && s->has_committer && s->nasync < ASYNC_MAX;
+    if (queued) {
+        t->on_done = done;
+        t->done_ctx = ctx;
+        *s->queue_end = t;
+        s->queue_end = &t->next;
+        s->nasync++;
+    }
+    pthread_mutex_unlock(&s->queue_mu);
+    return queued;
+}
+
+void store_commit_async(struct store_txn *t, void (*done)(void *ctx), void *ctx)
+{
+    assert(store_dirty(t));
+    store_release_reader(t);
+    const int r = prepare(t);
+    if (r == 0 && enqueue_async(t->s, t, done, ctx))
+        return;
+    t->result = r ?: commit_and_wait(t->s, t);
+    t->done = true;
+    done(ctx);
+}
+
+void store_stop_committer(struct store *s)
+{
+    if (!s->has_committer)
+        return;
+    s->closing = true;
+    sem_post(&s->committer_wake);
+    pthread_join(s->committer, NULL);
+    sem_destroy(&s->committer_wake);
 }

@@ -60,7 +60,11 @@ struct store {
     pthread_mutex_t queue_mu;
     struct store_txn *queue; /* oldest first; the first is the next committer */
     struct store_txn **queue_end;
-    bool committing; /* somebody does, or has been told to */
+    bool committing;     /* somebody does, or has been told to */
+    size_t nasync;       /* In the queue, with no thread waiting for them. */
+    pthread_t committer; /* It takes their turns, and is started for the first of them. */
+    sem_t committer_wake;
+    bool has_committer, closing;
     _Atomic uint64_t commits, batches, conflicts;
 };
 
@@ -79,7 +83,9 @@ struct store_txn {
 
     /* while in the queue */
     struct store_txn *next;
-    sem_t wake;   /* done, or its turn to commit */
+    sem_t wake;                 /* done, or its turn to commit */
+    void (*on_done)(void *ctx); /* It is called instead, if no thread waits. */
+    void *done_ctx;
     size_t bytes; /* of keys and values written */
     enum write_priority priority;
     bool judged, done;
@@ -132,5 +138,7 @@ void reserve_top_up(struct store *s);
 bool reserve_admits(struct store *s, MDB_txn *txn, const struct store_txn *first);
 /* Commits what has something to write; the result of store_commit. */
 int store_commit_queued(struct store_txn *t);
+/* Ends the thread of store_commit_async, if there is one. Every commit has ended. */
+void store_stop_committer(struct store *s);
 
 #endif

@@ -507,6 +507,7 @@ void store_close(struct store *s)
 {
     if (!s)
         return;
+    store_stop_committer(s);
     assert(s->nreaders == s->readers_made && !s->queue);
     for (size_t i = 0; i < s->nreaders; i++)
         mdb_txn_abort(s->readers[i]);
