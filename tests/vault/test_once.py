@@ -126,7 +126,7 @@ BESIDE_THE_STORE = {
                      "server/standby_settings.c"],
                     "nothing: a copy of what is stored, or whose turn it is to make one"),
     **dict.fromkeys(["server/front.c", "core/inflight.c", "core/outside.c", "engine/db_call.c",
-                     "audit/device.h", "sys/monitor.c"], "nothing: requests, connections or lines on their way"),
+                     "audit/device.h", "audit/device.c", "sys/monitor.c"], "nothing: requests, connections or lines on their way"),
 }
 # What writes by the seal's state, and the race above that tries it. None: it gives nothing out.
 ROUTES_OF_THE_SEAL = {

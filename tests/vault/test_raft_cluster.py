@@ -96,6 +96,29 @@ def test_a_node_catches_up_from_the_log_on_disk_or_by_a_snapshot(raft, writes, b
     assert len(third.call("LIST", "kv/").data["keys"]) == writes + 1
 
 
+@pytest.mark.parametrize("linked", [False, True])
+def test_a_large_snapshot_goes_into_a_new_file_unless_the_store_is_a_link(raft, linked):
+    first, second = raft.first(multiplier=600), raft.new(multiplier=600).start()
+    values = {f"kv/{i}": {"x": str(i) * 400_000} for i in range(9)}
+    for path, value in values.items():
+        first.put(path, **value)
+    file, leftover = second.storage / "store.db", second.storage / "store.db.new"
+    second.stop()
+    leftover.write_text("what a crash has left")
+    if linked:
+        file.symlink_to(file.rename(second.dir / "elsewhere.db"))
+    inode = file.stat().st_ino
+    second.start().join(first, non_voter=True)
+    until(lambda: "installed a snapshot" in second.log)
+    assert (file.stat().st_ino == inode) == linked and not leftover.exists()
+    first.put("kv/last", x="1")
+    second.kill()
+    second.start().unseal()
+    for path, value in {**values, "kv/last": {"x": "1"}}.items():
+        assert until(lambda p=path: second.client.read(p, headers={"X-Vault-No-Request-Forwarding": "1"}).status == 200)
+        assert second.get(path) == value
+
+
 @pytest.mark.slow
 def test_a_batch_larger_than_a_segment_of_the_log(raft):
     first, second, third = raft.voters()

@@ -15,6 +15,7 @@
 #define PATH          "/raft/snapshot"
 #define HEAD_BYTES    (128U << 10) /* The members are in it twice, and take 1 KiB each at most. */
 #define WRITE_BYTES   (256U << 10) /* Records are gathered into writes of this size. */
+#define DROP_BYTES    (4U << 20)   /* After so many, the pages that were read leave the process. */
 #define TIMEOUT_MS    30000
 #define OWN_COMMIT_MS 5000 /* For the store to commit a batch that the log has confirmed. */
 #define FAILED_MS     5000 /* Each attempt copies the whole store, so they are spaced. */
@@ -35,6 +36,8 @@ static int write_records(struct copy_job *c)
 {
     int r = file_write_fd(c->file, buf_slice(&c->records));
 
+    if (c->bytes / DROP_BYTES != (c->bytes + c->records.n) / DROP_BYTES)
+        store_drop_pages(c->job.node->cluster.store);
     c->bytes += c->records.n;
     buf_clear(&c->records);
     return r;
@@ -227,7 +230,7 @@ static int offer(struct raft_node *n, struct unpack *u, uint64_t from, struct ba
     struct arena a;
 
     checkpoint_unpack(u, c);
-    *ret = (struct batch){.replaces = true};
+    *ret = (struct batch){.replaces = true, .mapped = true};
     ret->position.index = unpack_u64(u);
     ret->position.id = unpack_u64(u);
     ret->changes = u->rest;

@@ -25,6 +25,7 @@ struct batch {
     bool replaces; /* The changes are sorted, delete nothing, and take the place of all records. */
     struct slice changes;
     enum write_priority priority; /* Of a batch that is offered to the log. It is not stored. */
+    bool mapped; /* The changes lie in a mapped file, whose pages may be dropped after use. */
 };
 
 struct change {

@@ -6,12 +6,28 @@
 #include "base/map.h"
 #include "vault/store/store_internal.h"
 
+void store_return_reader(struct store *s, MDB_env *env, MDB_txn *txn)
+{
+    pthread_mutex_lock(&s->readers_mu);
+    const bool is_old = env != s->env;
+    if (is_old)
+        mdb_txn_abort(txn);
+    else if (txn)
+        s->readers[s->nreaders++] = txn;
+    else
+        s->readers_made--;
+    pthread_mutex_unlock(&s->readers_mu);
+    if (is_old && --s->old_readers == 0)
+        mdb_env_close(env);
+}
+
 static int take_reader(struct store *s, MDB_txn **ret)
 {
     MDB_txn *txn = NULL;
     bool make = false;
 
     pthread_mutex_lock(&s->readers_mu);
+    MDB_env *env = s->env;
     if (s->nreaders)
         txn = s->readers[--s->nreaders];
     else if ((make = s->readers_made < STORE_READERS_MAX))
@@ -19,16 +35,14 @@ static int take_reader(struct store *s, MDB_txn **ret)
     pthread_mutex_unlock(&s->readers_mu);
     if (!txn && !make)
         return -EAGAIN;
-    int rc = txn ? mdb_txn_renew(txn) : mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn);
+    int rc = txn ? mdb_txn_renew(txn) : mdb_txn_begin(env, NULL, MDB_RDONLY, &txn);
     if (rc == 0) {
         *ret = txn;
         return 0;
     }
     if (txn)
         mdb_txn_abort(txn);
-    pthread_mutex_lock(&s->readers_mu);
-    s->readers_made--;
-    pthread_mutex_unlock(&s->readers_mu);
+    store_return_reader(s, env, NULL);
     return store_code(rc);
 }
 
@@ -39,9 +53,7 @@ void store_release_reader(struct store_txn *t)
     if (!txn)
         return;
     mdb_txn_reset(txn);
-    pthread_mutex_lock(&t->s->readers_mu);
-    t->s->readers[t->s->nreaders++] = txn;
-    pthread_mutex_unlock(&t->s->readers_mu);
+    store_return_reader(t->s, mdb_txn_env(txn), txn);
 }
 
 int store_begin(struct store *s, struct arena *a, struct store_txn **ret)

@@ -131,6 +131,7 @@ struct store *store_of(const struct store_txn *t);
 
 /* Bytes on disk; committed transactions, batches of them and conflicts since the start; keys. */
 struct store_stats {
+    uint64_t used_bytes; /* Of the pages that hold records. */
     uint64_t bytes, commits, batches, conflicts, keys;
 };
 void store_stats(struct store *s, struct store_stats *ret);

@@ -31,7 +31,10 @@
 #define READ_OF_DIR      (1ull << 63)
 
 struct store {
+    /* The committer may exchange env and its map. Others use them under env_lock or readers_mu. */
     MDB_env *env;
+    pthread_rwlock_t env_lock;
+    char *dir; /* NULL if the store is volatile or staging. */
     MDB_dbi keys, meta;
     struct store_log *log; /* NULL if the store stands alone. */
     uint64_t offers;       /* Batches that were offered to the log; the committer counts them. */
@@ -49,6 +52,7 @@ struct store {
     pthread_mutex_t readers_mu;
     MDB_txn *readers[STORE_READERS_MAX]; /* at rest, each holding a slot of LMDB's reader table */
     size_t nreaders, readers_made;
+    _Atomic size_t old_readers; /* Of the file before the last exchange. The last one closes it. */
 
     _Atomic uint64_t seq;
     _Atomic uint64_t key_slots[STORE_SLOTS];
@@ -117,12 +121,22 @@ static inline struct slice slice_of_val(MDB_val v)
 /* LMDB's result as ours. */
 int store_code(int rc);
 bool store_key_valid(struct slice key);
+/* Takes back a reader of env that is at rest, or only its place if txn is NULL. */
+void store_return_reader(struct store *s, MDB_env *env, MDB_txn *txn);
 /* Gives the snapshot back; t has none afterwards. */
 void store_release_reader(struct store_txn *t);
 /* Records the directory ("a/" or "") as read. */
 int store_touch_dir(struct store_txn *t, struct slice dir);
 /* The whole content in one LMDB transaction, as batch seq; LMDB's result. */
 int store_replace_all(struct store *s, struct store_txn *t, uint64_t seq);
+/* As record_check, for the changes of b. */
+int store_check_replacement(const struct batch *b);
+/* Notes which batch is the last in txn. Returns 0 or a negated errno. */
+int store_put_position(const struct store *s, MDB_txn *txn, struct log_position at);
+/* Has fill write a new file, and puts that in the place of the store's. Only the committer calls
+ * it. Returns 1; 0 if nothing has changed, as for lack of space; or -EIO if a power cut may undo
+ * it. */
+int store_exchange_file(struct store *s, bool (*fill)(struct store *fresh, void *ctx), void *ctx);
 /* Of the pages that hold records; 0 if that is unknown. */
 uint64_t store_bytes_used(struct store *s, MDB_txn *txn);
 /* Commits txn, which has the writes of those from first on whose result is 0. Returns LMDB's

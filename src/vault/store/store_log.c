@@ -1,6 +1,3 @@
-#include <sys/stat.h>
-
-#include "vault/store/record.h"
 #include "vault/store/store_internal.h"
 
 #define POSITION_KEY   SLICE_LIT("position")
@@ -39,7 +36,7 @@ static int get_position(const struct store *s, MDB_txn *txn, struct log_position
     return 0;
 }
 
-static int put_position(const struct store *s, MDB_txn *txn, struct log_position at)
+int store_put_position(const struct store *s, MDB_txn *txn, struct log_position at)
 {
     uint8_t bytes[POSITION_BYTES];
     MDB_val key = val_of(POSITION_KEY), value = {sizeof bytes, bytes};
@@ -71,17 +68,10 @@ int store_position(struct store *s, struct log_position *ret)
 
 uint64_t store_reusable_bytes(struct store *s)
 {
-    struct stat file;
-    MDB_txn *txn;
-    int fd;
+    struct store_stats stats;
 
-    if (mdb_env_get_fd(s->env, &fd) || fstat(fd, &file) < 0 ||
-        mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn))
-        return 0;
-    uint64_t used = store_bytes_used(s, txn),
-             all = (uint64_t)MIN(file.st_blocks * 512, file.st_size);
-    mdb_txn_abort(txn);
-    return used ? all - MIN(all, used) : 0;
+    store_stats(s, &stats);
+    return stats.used_bytes ? stats.bytes - MIN(stats.bytes, stats.used_bytes) : 0;
 }
 
 /*
@@ -115,7 +105,7 @@ static int append(struct store *s, MDB_txn *txn, const struct store_txn *first,
     int r = encode(first, &changes);
     b.changes = first->replaces ? first->replacement : buf_slice(&changes);
     if (r == 0)
-        r = put_position(s, txn, b.position);
+        r = store_put_position(s, txn, b.position);
     return r < 0 ? r : s->log->append(s->log, &b, first->without_leader);
 }
 
@@ -133,7 +123,7 @@ static int log_or_follow(struct store *s, MDB_txn *txn, const struct store_txn *
     if (!b->replaces && !log_position_eq(last, batch_previous(b)) &&
         !log_position_eq(last, first->from_log_last->position))
         return -ESTALE;
-    return put_position(s, txn, first->from_log_last->position);
+    return store_put_position(s, txn, first->from_log_last->position);
 }
 
 struct log_state {
@@ -234,7 +224,6 @@ int store_apply_all(struct store *s, const struct batch *list, size_t n)
                           .from_log_last = list + n - 1,
                           .replaces = list->replaces,
                           .replacement = list->changes};
-    uint64_t records;
     int r = 0;
 
     assert(s->log && n > 0);
@@ -244,7 +233,7 @@ int store_apply_all(struct store *s, const struct batch *list, size_t n)
         if (b > list && !log_position_eq(b[-1].position, batch_previous(b)))
             r = -ESTALE;
         else
-            r = b->replaces ? record_check(b->changes, &records) : take_changes(&t, b->changes);
+            r = b->replaces ? store_check_replacement(b) : take_changes(&t, b->changes);
     }
     if (r == 0)
         r = store_commit_queued(&t);

@@ -217,7 +217,9 @@ static void unlock_map(struct store *s, int fd)
 
 void store_drop_pages(struct store *s)
 {
+    pthread_rwlock_rdlock(&s->env_lock);
     (void)madvise((void *)s->map_begin, s->map_end - s->map_begin, MADV_DONTNEED);
+    pthread_rwlock_unlock(&s->env_lock);
 }
 
 static void watch_map(struct store *s, const char *path)
@@ -444,6 +446,9 @@ static int open_durable(struct store *s, const struct store_conf *c, struct err 
         return r;
     if (c->staging)
         return open_staging(s, c, r == 1 ? path : NULL, e);
+    s->dir = xstrdup(c->dir);
+    if (r == 1)
+        discard_staging(c->dir);
     return r == 1 ? open_existing(s, c, path, e) : open_new(s, c, path, e);
 }
 
@@ -477,6 +482,57 @@ static void init_mutexes(struct store *s)
     pthread_mutex_init(&s->readers_mu, &attr);
     pthread_mutexattr_destroy(&attr);
     pthread_mutex_init(&s->queue_mu, NULL);
+    pthread_rwlock_init(&s->env_lock, NULL);
+}
+
+/* Transactions that are open stay on the old file. The caller counts as one of them. */
+static void take_env(struct store *s, struct store *fresh)
+{
+    assert(s->keys == fresh->keys && s->meta == fresh->meta);
+    pthread_rwlock_wrlock(&s->env_lock);
+    pthread_mutex_lock(&s->readers_mu);
+    s->old_readers = s->readers_made - s->nreaders + 1;
+    while (s->nreaders)
+        mdb_txn_abort(s->readers[--s->nreaders]);
+    s->env = take_ptr(&fresh->env);
+    s->readers_made = s->map_begin = s->map_end = s->allocated_bytes = 0;
+    pthread_mutex_unlock(&s->readers_mu);
+    pthread_rwlock_unlock(&s->env_lock);
+}
+
+int store_exchange_file(struct store *s, bool (*fill)(struct store *fresh, void *ctx), void *ctx)
+{
+    cleanup_free char *new = xasprintf("%s/" NEW_NAME, s->dir),
+                      *path = xasprintf("%s/" DB_NAME, s->dir);
+    cleanup_free char *new_readers = xasprintf("%s-lock", new),
+                      *readers = xasprintf("%s-lock", path);
+    struct err e = {0};
+    MDB_env *old = s->env;
+    MDB_envinfo info;
+    struct stat file;
+
+    /* A link keeps the data where the operator wants it. */
+    if (s->old_readers || lstat(path, &file) < 0 || !S_ISREG(file.st_mode) ||
+        mdb_env_info(old, &info))
+        return 0;
+    const struct store_conf conf = {.staging = true, .map_bytes = info.me_mapsize};
+    struct store *fresh = xcalloc(1, sizeof *fresh);
+    fresh->lock_fd = -1;
+    init_mutexes(fresh);
+    int r = open_file(fresh, &conf, new, true, &e) == 0 && fill(fresh, ctx) &&
+            !mdb_env_set_flags(fresh->env, MDB_NOSYNC, 0) && !mdb_env_sync(fresh->env, 1) &&
+            rename(new, path) == 0;
+    if (r) {
+        take_env(s, fresh);
+        r = rename(new_readers, readers) < 0 || sync_dir(s->dir, &e) < 0 ? -EIO : 1;
+        store_return_reader(s, old, NULL);
+    }
+    store_close(fresh);
+    discard_staging(s->dir);
+    pthread_rwlock_wrlock(&s->env_lock);
+    watch_map(s, path);
+    pthread_rwlock_unlock(&s->env_lock);
+    return r;
 }
 
 int store_open(const struct store_conf *c, struct store **ret, struct err *e)
@@ -515,6 +571,8 @@ void store_close(struct store *s)
     if (s->staging_dir)
         discard_staging(s->staging_dir);
     free(s->staging_dir);
+    free(s->dir);
+    pthread_rwlock_destroy(&s->env_lock);
     if (s->lock_fd >= 0)
         close(s->lock_fd);
     pthread_mutex_destroy(&s->readers_mu);
@@ -532,11 +590,13 @@ void store_stats(struct store *s, struct store_stats *ret)
     *ret = (struct store_stats){.commits = atomic_load(&s->commits),
                                 .batches = atomic_load(&s->batches),
                                 .conflicts = atomic_load(&s->conflicts)};
+    pthread_rwlock_rdlock(&s->env_lock);
     if (mdb_env_get_fd(s->env, &fd) == 0 && fstat(fd, &file) == 0)
         ret->bytes = (uint64_t)MIN(file.st_blocks * 512, file.st_size);
-    if (mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn))
-        return;
-    if (mdb_stat(txn, s->keys, &st) == 0)
-        ret->keys = st.ms_entries;
-    mdb_txn_abort(txn);
+    if (mdb_txn_begin(s->env, NULL, MDB_RDONLY, &txn) == 0) {
+        ret->keys = mdb_stat(txn, s->keys, &st) == 0 ? st.ms_entries : 0;
+        ret->used_bytes = store_bytes_used(s, txn);
+        mdb_txn_abort(txn);
+    }
+    pthread_rwlock_unlock(&s->env_lock);
 }

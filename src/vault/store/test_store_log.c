@@ -6,6 +6,8 @@
 
 #include <cmocka.h>
 
+#include <semaphore.h>
+
 #include "vault/store/store_log.h"
 
 #define BATCHES_MAX 8
@@ -246,6 +248,47 @@ static void a_commit_counts_although_the_log_is_unused(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
+static sem_t ended;
+static struct store_txn *waiting[3];
+
+static void note_end(void *ctx)
+{
+    sem_post(&ended);
+}
+
+static int append_while_others_come(struct store_log *log, const struct batch *b,
+                                    bool without_leader)
+{
+    log->append = append;
+    for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
+        store_commit_async(waiting[i], note_end, NULL);
+    assert_int_equal(sem_trywait(&ended), -1);
+    return append(log, b, without_leader);
+}
+
+static void asynchronous_commits_share_a_batch_and_keep_their_own_results(void **state)
+{
+    static const char *const keys[] = {"b", "a", "c"};
+    struct slice value;
+
+    sem_init(&ended, 0, 0);
+    for (size_t i = 0; i < ARRAY_LEN(waiting); i++) {
+        waiting[i] = begin(w.leader);
+        if (i == 1)
+            assert_int_equal(store_get(waiting[i], slice_str(keys[i]), &value), -ENOENT);
+        assert_int_equal(store_put(waiting[i], slice_str(keys[i]), SLICE_LIT("later")), 0);
+    }
+    w.log.append = append_while_others_come;
+    assert_int_equal(write_key(begin(w.leader), "a", "first"), 0);
+    for (size_t i = 0; i < ARRAY_LEN(waiting); i++)
+        sem_wait(&ended);
+    for (size_t i = 0; i < ARRAY_LEN(waiting); i++) {
+        assert_int_equal(store_commit(waiting[i]), i == 1 ? -EAGAIN : 0);
+        assert_true(holds(w.leader, keys[i], i == 1 ? "first" : "later"));
+    }
+    assert_int_equal(w.n, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -259,6 +302,7 @@ int main(void)
         TEST(the_log_state_needs_its_batch_and_makes_none),
         TEST(only_a_replacement_without_a_log_drops_the_log_state),
         TEST(a_commit_counts_although_the_log_is_unused),
+        TEST(asynchronous_commits_share_a_batch_and_keep_their_own_results),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
