@@ -1,4 +1,4 @@
-"""The part `cluster` of bench-vault: three nodes with storage "raft", ours and then HashiCorp's.
+"""The part `cluster` of bench-vault: one node and three with storage "raft", ours and then HashiCorp's.
 
 bench-vault runs this file under scripts/isolate, and takes the table from its standard output."""
 import argparse
@@ -209,7 +209,7 @@ def peak_anonymous(nodes: list[Node], work: Callable[[], None]) -> list[float]:
             time.sleep(RETRY_S)
 
 
-def measured_join(node: Node, first: Node) -> list[Figure]:
+def measured_join(node: Node, first: Node, data: str = "the leases") -> list[Figure]:
     def work() -> None:
         join(node, first)
         until(lambda: "installed a snapshot" in node.log, PATIENCE_S)
@@ -217,10 +217,10 @@ def measured_join(node: Node, first: Node) -> list[Figure]:
 
     began = time.monotonic()
     anonymous = peak_anonymous([first, node], work)
-    figures = [Figure("join by snapshot, with the leases", time.monotonic() - began, "s")]
+    figures = [Figure(f"join with {data}", time.monotonic() - began, "s")]
     for who, n, peak in zip(("the active node", "the joining node"), (first, node), anonymous):
-        figures += [Figure(f"join: peak RSS of {who}", status_mib(n, "VmHWM"), "MiB"),
-                    Figure(f"join: peak anonymous memory of {who}", peak, "MiB")]
+        figures += [Figure(f"join with {data}: peak RSS of {who}", status_mib(n, "VmHWM"), "MiB"),
+                    Figure(f"join with {data}: peak anonymous memory of {who}", peak, "MiB")]
     return figures
 
 
@@ -228,13 +228,13 @@ def measured_join(node: Node, first: Node) -> list[Figure]:
 
 
 @contextlib.contextmanager
-def idle_cluster(peer: str | None) -> Iterator[tuple[list[Node], str]]:
-    """Three voters with one secret, the active node first, and a token."""
+def idle_cluster(peer: str | None, size: int = 3) -> Iterator[tuple[list[Node], str]]:
+    """Voters with one secret, the active node first, and a token."""
     with RaftCluster(log_level="warn") as cluster:
         first = start_node(cluster, peer).init()
         unseal(first)
         by_role(first)
-        for _ in range(2):
+        for _ in range(size - 1):
             join(start_node(cluster, peer), first)
         nodes = settled(cluster.nodes)
         token = prepare(nodes[0])
@@ -242,12 +242,25 @@ def idle_cluster(peer: str | None) -> Iterator[tuple[list[Node], str]]:
         yield nodes, token
 
 
+def rates(nodes: list[Node], token: str, seconds: int) -> Iterator[Figure]:
+    kinds = [("kv read", 0, False), ("kv write", 0, True), ("kv read at a standby", 1, False)]
+    for audited in False, True:
+        if audited:
+            nodes[0].put("sys/audit/file", type="file", options={"file_path": str(nodes[0].dir / "audit.log")})
+        setting = ("one node" if len(nodes) == 1 else "three nodes") + (", audit log" if audited else "")
+        for text, at, write in kinds:
+            if at < len(nodes):
+                yield from load(nodes, at, token, write, seconds, f"{text} ({setting})", "8 times Vault's")
+    nodes[0].client.must(nodes[0].client.delete("sys/audit/file"), 204)
+
+
 def without_leases(args: argparse.Namespace, peer: str | None) -> Iterator[Figure]:
+    with idle_cluster(peer, 1) as (nodes, token):
+        yield from rates(nodes, token, args.seconds)
     with idle_cluster(peer) as (nodes, token):
         for who, node in zip(("the active node", "the first standby", "the second standby"), nodes):
             yield Figure(f"RSS of {who}, idle", memory(node.pid, "Rss") / MIB, "MiB", "20 MiB")
-        yield from load(nodes, 1, token, False, args.seconds, "kv read at a standby", "8 times Vault's")
-        yield from load(nodes, 0, token, True, args.seconds, "kv write at the active node", "8 times Vault's")
+        yield from rates(nodes, token, args.seconds)
         if peer:
             yield from failovers(nodes, token, args.peer_rounds)
         else:
@@ -270,6 +283,16 @@ def with_leases(args: argparse.Namespace) -> Iterator[Figure]:
         cluster.nodes[1].put("sys/leases/lookup", lease_id=f"database/creds/bench/{args.leases - 1:024}")
 
 
+def with_a_gigabyte() -> Iterator[Figure]:
+    with RaftCluster() as cluster:
+        first = start_node(cluster, None).init()
+        unseal(first)
+        prepare(first)
+        for i in range(10_000):
+            first.put(f"secret/data/large/{i}", data={"value": "x" * 100_000})
+        yield from measured_join(start_node(cluster, None), first, "1 GB")
+
+
 def collect(who: str, *runs: Iterator[Figure]) -> dict[str, Figure]:
     figures = {}
     for run in runs:
@@ -281,7 +304,7 @@ def collect(who: str, *runs: Iterator[Figure]) -> dict[str, Figure]:
 
 def table(args: argparse.Namespace) -> str:
     peer = None if args.no_peer else find_peer()
-    ours = collect("stead", without_leases(args, None), with_leases(args))
+    ours = collect("stead", without_leases(args, None), with_leases(args), with_a_gigabyte())
     theirs = collect("Vault", without_leases(args, peer)) if peer else {}
     lines = [f"Machine: {machine()}; {args.seconds} s each, over TLS. {args.rounds} failovers of stead with {args.leases:,} leases"
              + (f", and {args.peer_rounds} of Vault with none." if peer else "."), "",
