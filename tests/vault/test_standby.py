@@ -102,6 +102,51 @@ def test_a_read_at_a_standby_is_never_older_than_a_write_at_the_active_node(pair
     assert reads_itself(second).data == {"x": 99}
 
 
+def put(node, path, **fields):
+    assert node.client.write(path, **fields).status in (200, 204)
+
+
+def test_a_standby_serves_whatever_changes_nothing(pair):
+    first, second = pair()
+    for engine in "transit", "pki":
+        first.mount(engine, engine)
+    put(first, "sys/auth/approle", type="approle")
+    put(first, "auth/approle/role/a", token_ttl=60)
+    put(first, "pki/root/generate/internal", common_name="ca", key_type="ec")
+    put(first, "identity/entity", name="ann")
+    put(first, "cubbyhole/a", x="1")
+    # An encryption that creates its key turns out to be a write.
+    ciphertext = second.client.write("transit/encrypt/k", plaintext="aGk=").data["ciphertext"]
+    reads = ["sys/mounts", "sys/auth", "sys/policies/acl/default", "sys/internal/ui/mounts/kv/a", "auth/token/lookup-self",
+             "auth/approle/role/a", "cubbyhole/a", "identity/entity/name/ann", "pki/cert/ca", "pki/cert/crl", "transit/keys/k"]
+    writes = {"transit/decrypt/k": {"ciphertext": ciphertext}, "transit/hmac/k": {"input": "aGk="},
+              "sys/capabilities-self": {"paths": ["kv/a"]}, "identity/lookup/entity": {"name": "ann"}}
+
+    def responses(node):
+        return [node.client.read(path).data for path in reads] + [node.client.write(path, **writes[path]).data for path in writes]
+
+    def handled():
+        return next(s["Count"] for s in first.client.read("sys/metrics").json["Samples"] if s["Name"] == "vault.core.handle_request")
+
+    expected = responses(first)
+    reads_itself(second)
+    before = handled()
+    assert responses(second) == expected and all(expected)
+    assert handled() == before + 1
+    put(first, "transit/keys/k/rotate")
+    assert second.client.write("transit/encrypt/k", plaintext="aGk=").data["key_version"] == 2
+
+
+def test_a_standby_leaves_a_crl_that_is_due_to_the_active_node(pair):
+    first, second = pair()
+    first.mount("pki", "pki")
+    put(first, "pki/root/generate/internal", common_name="ca", key_type="ec")
+    put(first, "pki/roles/a", allow_any_name=True, key_type="ec", ttl="1h")
+    empty = second.client.read("pki/cert/crl").data
+    put(second, "pki/revoke", serial_number=second.client.write("pki/issue/a", common_name="a").data["serial_number"])
+    assert empty != second.client.read("pki/cert/crl").data == first.client.read("pki/cert/crl").data
+
+
 def test_a_standby_reads_by_the_current_tokens_and_policies(pair):
     first, second = pair()
     first.client.must(first.client.write("kv/a", x=1))

@@ -108,8 +108,7 @@ struct engine {
     int (*tick)(struct request *rq);
     /* Before sealing: drop connections, zero what is kept outside memo. */
     void (*sealed)(struct vault *v);
-    bool standby_reads; /* Its reads and lists need nothing but the store, and write nothing. */
-    int version;        /* of kv: options.version of the mount this row serves; 0: any */
+    int version; /* of kv: options.version of the mount this row serves; 0: any */
 };
 
 /* Every engine and method, NULL at the end. */

@@ -186,10 +186,11 @@ struct outside_state {
 
 /* Of server/standby.c and the front. */
 struct standby_state {
-    bool forwarded; /* It has come from a standby. */
-    bool current;   /* The store has every write that was acknowledged before it came. */
-    bool last;      /* It has waited long enough for a leader. */
-    enum { STANDBY_RESPOND, STANDBY_WAIT, STANDBY_FORWARD } next;
+    bool forwarded;    /* It has come from a standby. */
+    bool current;      /* The store has every write that was acknowledged before it came. */
+    bool may_catch_up; /* It has not waited for that yet, but can. */
+    bool last;         /* It has waited long enough for a leader. */
+    enum { STANDBY_RESPOND, STANDBY_WAIT, STANDBY_FORWARD, STANDBY_CATCH_UP } next;
 };
 
 /* What server/way.c keeps of a request that waits for its commit without a thread. */

@@ -65,8 +65,5 @@ static const struct route routes[] = {
      .help = "A secret: any JSON object"},
     {NULL}};
 
-const struct engine kv1_engine = {.type = "kv",
-                                  .version = 1,
-                                  .description = "Key/value secrets",
-                                  .routes = routes,
-                                  .standby_reads = true};
+const struct engine kv1_engine = {
+    .type = "kv", .version = 1, .description = "Key/value secrets", .routes = routes};

@@ -79,5 +79,4 @@ const struct engine kv2_engine = {.type = "kv",
                                   .description = "Key/value secrets with versions",
                                   .routes = kv_data_routes,
                                   .more = tables,
-                                  .mounted = upgrade,
-                                  .standby_reads = true};
+                                  .mounted = upgrade};

@@ -401,9 +401,23 @@ static void reply(struct call *c)
         c->x->ops->reply(c->x, a->status, h, n, c->body);
 }
 
-static void leave_to_forwarder(struct call *c)
+static void hold_read(struct call *c)
 {
-    if (c->rq.standby.next == STANDBY_WAIT)
+    struct front *f = c->front;
+
+    if (!c->x) {
+        call_give(c);
+        return;
+    }
+    read_index_hold(f->read_index, &c->read);
+    front_turn(f);
+}
+
+static void ask_active_node(struct call *c)
+{
+    if (c->rq.standby.next == STANDBY_CATCH_UP)
+        hold_read(c);
+    else if (c->rq.standby.next == STANDBY_WAIT)
         forwarder_wait(c->front->forwarder, &c->forward);
     else
         forwarder_send(c->front->forwarder, &c->forward);
@@ -414,7 +428,7 @@ static void done(struct pool_job *j)
     struct call *c = container_of(j, struct call, job);
 
     if (c->rq.standby.next != STANDBY_RESPOND) {
-        leave_to_forwarder(c);
+        ask_active_node(c);
         return;
     }
     if (c->x)
@@ -466,12 +480,13 @@ static struct call *take_request(struct front *f, struct http_exchange *x,
     return c;
 }
 
-/* Only a worker can tell for certain. Health checks must not wait for another node. */
+/* Only a worker can tell for certain, and sends back the reads that this misses. Health checks must
+ * not wait for another node. */
 static bool may_be_standby_read(const struct call *c)
 {
     const struct vault *v = c->front->vault;
 
-    return c->front->read_index && !v->conf.no_standby_reads &&
+    return c->rq.standby.may_catch_up &&
            (slice_eq_str(c->http.method, "GET") || slice_eq_str(c->http.method, "LIST")) &&
            !slice_starts(c->http.path, SLICE_LIT("/v1/sys/")) &&
            !slice_starts(c->http.path, SLICE_LIT("/v1/auth/")) && !cluster_is_active(v->cluster);
@@ -531,6 +546,7 @@ void front_http(void *ctx, struct http_exchange *x)
     }
     struct call *c = take_request(f, x, x);
     set_deadline(f, c);
+    c->rq.standby.may_catch_up = f->read_index && !f->vault->conf.no_standby_reads;
     if (may_be_standby_read(c))
         read_index_hold(f->read_index, &c->read);
     else
@@ -545,7 +561,7 @@ static void release_read(struct held_read *read, bool current)
 {
     struct call *c = container_of(read, struct call, read);
 
-    c->rq.standby.current = current;
+    c->rq.standby = (struct standby_state){.current = current};
     pool_submit(c->front->pool, &c->job);
 }
 

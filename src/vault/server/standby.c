@@ -44,15 +44,24 @@ bool standby_admit(struct request *rq)
     return false;
 }
 
+static bool wants_redirect(const struct request *rq)
+{
+    return http_header_get(rq->http, "X-Vault-No-Request-Forwarding").n;
+}
+
 /* The active node would have to store a use of the token, or a wrapped response. */
 bool standby_can_read(struct request *rq)
 {
     const struct token *token = NULL;
 
-    if (!rq->standby.current || !(rq->op & (OP_READ | OP_LIST)) || rq->wrap_ttl_s ||
-        request_find_mount(rq) < 0 || !rq->mount || !rq->mount->engine ||
-        !rq->mount->engine->standby_reads)
+    if (rq->wrap_ttl_s ||
+        (!rq->standby.current && (!rq->standby.may_catch_up || wants_redirect(rq))))
         return false;
+    if (request_find_mount(rq) < 0 || !standby_serves(rq) || rq->route->sealed_ok) {
+        rq->mount = NULL;
+        rq->route = NULL;
+        return false;
+    }
     int r = token_lookup(rq, rq->token_id, &token);
     return r == -ENOENT || (r == 0 && token->num_uses == 0);
 }
@@ -81,7 +90,7 @@ static bool is_never_forwarded(const struct request *rq)
     for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
         if (slice_starts(rq->path, slice_str(prefixes[i])))
             return true;
-    return rq->body_file > 0 || http_header_get(rq->http, "X-Vault-No-Request-Forwarding").n;
+    return rq->body_file > 0 || wants_redirect(rq);
 }
 
 /* As in Vault, a path within the address is dropped, and the scheme defaults to https. */

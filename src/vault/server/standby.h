@@ -7,7 +7,10 @@
 /* Whether the request is to be served here as by the active node; then cluster_leave must follow.
  */
 bool standby_admit(struct request *rq);
-/* Whether the request is a read that this standby can serve from its own store. */
+/* Whether standbys serve this operation on rq->route. */
+bool standby_serves(const struct request *rq);
+/* Whether the request is a read that this standby can serve from its own store, once that is
+ * current. */
 bool standby_can_read(struct request *rq);
 /* Serves what concerns only this node. The rest is redirected, or left to the front by
  * rq->standby.next and REQ_ELSEWHERE. Returns as a handler does. */

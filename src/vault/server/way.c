@@ -414,9 +414,13 @@ static int process_on_standby(struct request *rq)
 {
     if (!standby_can_read(rq))
         return standby_process(rq);
+    if (!rq->standby.current) {
+        rq->standby.next = STANDBY_CATCH_UP;
+        return REQ_ELSEWHERE;
+    }
     int r = process(rq);
-    if (rq->moves ||
-        (!store_dirty(rq->root.txn) && (r >= 0 || (r == REQ_FAILED && rq->resp.status < 500))))
+    if (rq->moves || (!store_dirty(rq->root.txn) && !rq->then &&
+                      (r >= 0 || (r == REQ_FAILED && rq->resp.status < 500))))
         return r;
     rq->standby.current = rq->audited = false;
     return -EAGAIN;

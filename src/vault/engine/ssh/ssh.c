@@ -294,5 +294,4 @@ const struct engine ssh_engine = {.type = "ssh",
                                   .description = "Certificates and one-time passwords for SSH",
                                   .routes = routes,
                                   .more = tables,
-                                  .revoke = ssh_otp_revoke,
-                                  .standby_reads = true};
+                                  .revoke = ssh_otp_revoke};
