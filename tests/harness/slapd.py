@@ -44,6 +44,13 @@ ENTRIES = "".join([
     *(entry(f"cn=g{n},{GROUPS}", "groupOfUniqueNames", uniqueMember=f"uid=many,{PEOPLE}") for n in range(MANY)),
 ])
 
+WRITABLE = f"access to * by dn.exact={SERVICE} write by * break"
+USER = "dn: uid={{.Username}}," + PEOPLE
+MEMBER = f"dn: cn=ops/eu,{GROUPS}\nchangetype: modify\n%s: memberUid\nmemberUid: {{{{.Username}}}}\n-\n"
+DYNAMIC_ROLE = dict(creation_ldif=USER + "\nobjectClass: inetOrgPerson\ncn: {{.DisplayName}}\nsn: {{.ExpirationTime}}\n"
+                    "description: {{.RoleName | utf16le | base64}}\nuserPassword: {{.Password}}\n\n" + MEMBER % "add",
+                    deletion_ldif=USER + "\nchangetype: delete\n\n" + MEMBER % "delete", default_ttl="1h", max_ttl="2h")
+
 
 class Slapd(Process):
     def __init__(self, settings="", access=""):
@@ -72,6 +79,15 @@ class Slapd(Process):
         self.stop()
         self.tool("modify", f"dn: {dn}\nchangetype: modify\n{lines}\n")
         self.start()
+
+    def accepts(self, dn, password):
+        """Whether a simple bind succeeds."""
+        def ber(tag, content):
+            return bytes([tag, 0x82]) + len(content).to_bytes(2, "big") + content
+        assert password
+        with socket.create_connection(("127.0.0.1", self.port)) as s:
+            s.sendall(ber(0x30, b"\2\1\1" + ber(0x60, b"\2\1\3" + ber(4, dn.encode()) + ber(0x80, password.encode()))))
+            return s.recv(4096)[9] == 0
 
     def spawn(self):
         with open(self.log_path, "ab") as log:

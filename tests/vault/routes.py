@@ -18,7 +18,7 @@ BASES = {
     "engine/kv1": "kv1/", "engine/kv2": "kv2/", "engine/kv_": "kv2/", "engine/transit": "transit/",
     "engine/totp": "totp/", "engine/database": "database/", "engine/postgresql": "postgresql/",
     "engine/pki": "pki/", "engine/ssh": "ssh/", "engine/tfstate": "terraform/",
-    "engine/aws": "aws/", "auth/aws": "auth/aws/",
+    "engine/aws": "aws/", "engine/kubernetes": "kubernetes/", "engine/ldap": "ldap/", "auth/aws": "auth/aws/",
     "auth/app_id": "auth/app-id/", "auth/approle": "auth/approle/",
     "auth/userpass": "auth/userpass/", "auth/cert": "auth/cert/", "auth/github": "auth/github/",
     "auth/jwt": "auth/jwt/", "auth/oidc": "auth/jwt/", "auth/kubernetes": "auth/kubernetes/", "auth/ldap": "auth/ldap/",

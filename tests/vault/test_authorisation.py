@@ -82,7 +82,7 @@ CONDITIONAL = {"sys/metrics", "sys/raw/?", "sys/raw/*path", "sys/internal/inspec
 MOUNTS = {"kv1": {"type": "kv"}, "kv2": {"type": "kv-v2"}, "transit": {"type": "transit"},
           "totp": {"type": "totp"}, "database": {"type": "database"},
           "postgresql": {"type": "postgresql"}, "pki": {"type": "pki"}, "ssh": {"type": "ssh"},
-          "terraform": {"type": "terraform-state"}, "aws": {"type": "aws"}}
+          "terraform": {"type": "terraform-state"}, "aws": {"type": "aws"}, "kubernetes": {"type": "kubernetes"}, "ldap": {"type": "ldap"}}
 METHODS = ["approle", "userpass", "app-id", "cert", "github", "jwt", "kubernetes", "ldap", "aws"]
 
 ENDS = {"auth/token/revoke-self", "sys/seal"}  # of the token, of the answers

@@ -33,16 +33,16 @@ static int deny(const struct login *l, const char *why)
     return req_fail(l->rq, 403, "permission denied");
 }
 
-/* Gives the setting, or else that file of the pod in which vault runs. */
-static int setting_or_file(struct login *l, const char *name, const char *path, struct slice *ret)
+int kubernetes_setting_or_file(struct request *rq, const struct json *config, const char *name,
+                               const char *path, struct slice *ret)
 {
-    *ret = slice_trim(json_get_str(l->config, name), BLANKS);
-    if (ret->n || json_get_bool(l->config, "disable_local_ca_jwt", false))
+    *ret = slice_trim(json_get_str(config, name), BLANKS);
+    if (ret->n || json_get_bool(config, "disable_local_ca_jwt", false))
         return 0;
-    const int r = kube_read_credential(l->rq->arena, path, POD_FILE_MAX, ret);
+    const int r = kube_read_credential(rq->arena, path, POD_FILE_MAX, ret);
     if (r == 0 || r == -ENOENT)
         return 0;
-    return r == -ENOMEM ? r : req_fail(l->rq, 500, "read %s: %s", path, strerror(-r));
+    return r == -ENOMEM ? r : req_fail(rq, 500, "read %s: %s", path, strerror(-r));
 }
 
 /* An outage or a missing right of the reviewer is no verdict on the client's token. */
@@ -287,8 +287,12 @@ static int login(struct request *rq)
     if (r == -ENOENT)
         return req_fail(rq, 400, "could not load backend configuration");
     r = r ?: check_claims(&l);
-    r = r ?: setting_or_file(&l, "token_reviewer_jwt", KUBE_POD_TOKEN_FILE, &l.reviewer);
-    r = r ?: setting_or_file(&l, "kubernetes_ca_cert", KUBE_POD_CA_FILE, &l.ca_pem);
+    r = r
+            ?: kubernetes_setting_or_file(rq, l.config, "token_reviewer_jwt", KUBE_POD_TOKEN_FILE,
+                                          &l.reviewer);
+    r = r
+            ?: kubernetes_setting_or_file(rq, l.config, "kubernetes_ca_cert", KUBE_POD_CA_FILE,
+                                          &l.ca_pem);
     r = r ?: check_account(&l) ?: check_node(&l);
     r = r ?: fill_auth(&l, auth);
     rq->resp.auth = r == 0 ? auth : NULL;

@@ -14,5 +14,9 @@ extern const struct route kubernetes_config_routes[];
 
 /* Returns the key of a role in the mount's view, in the request's arena. name is in lower case. */
 struct slice kubernetes_role_key(struct request *rq, struct slice name);
+/* Gives the setting, or else that file of the pod in which vault runs, or else an empty slice.
+ * Returns as a handler does. */
+int kubernetes_setting_or_file(struct request *rq, const struct json *config, const char *name,
+                               const char *path, struct slice *ret);
 
 #endif

@@ -5,7 +5,7 @@
 #define NAME_BYTES_MAX 253 /* The names of Kubernetes are subdomains, RFC 1123. */
 #define LEGACY         "kubernetes.io/serviceaccount/"
 
-static bool is_name(struct slice s)
+bool service_account_is_name(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++) {
         const bool plain = (s.p[i] >= 'a' && s.p[i] <= 'z') || (s.p[i] >= '0' && s.p[i] <= '9');
@@ -30,8 +30,11 @@ int service_account_from_claims(const struct json *claims, struct service_accoun
                                         json_get_str(claims, LEGACY "service-account.uid"),
                                         json_get_str(claims, LEGACY "secret.name")};
     const struct slice node = json_get_str(json_get(bound, "node"), "name");
-    ret->node = is_name(node) ? node : SLICE_EMPTY;
-    return is_name(ret->namespace) && is_name(ret->name) && ret->uid.n ? 0 : ERR_MALFORMED;
+    ret->node = service_account_is_name(node) ? node : SLICE_EMPTY;
+    return service_account_is_name(ret->namespace) && service_account_is_name(ret->name) &&
+                   ret->uid.n
+               ? 0
+               : ERR_MALFORMED;
 }
 
 static bool take_prefix(struct slice *s, struct slice prefix)

@@ -15,6 +15,9 @@ struct service_account {
     struct slice node;        /* Only a pod's token names one, from Kubernetes 1.30 on. */
 };
 
+/* Whether it can name an account, a namespace or a Node, and stand in a URL. */
+bool service_account_is_name(struct slice s);
+
 /* Reads the claims of a token from the TokenRequest API or from a Secret. Returns 0, or
  * ERR_MALFORMED unless they have a uid, and a namespace and a name that can stand in a URL. */
 int service_account_from_claims(const struct json *claims, struct service_account *ret);

@@ -48,7 +48,9 @@ static struct http_transfer *new_transfer(struct http_session *s, const struct f
                                              : "Content-Type: application/x-www-form-urlencoded",
                                    accept, bearer, NULL};
     const struct http_transfer_conf conf = {
-        .method = sent.n ? "POST" : NULL,
+        .method = f->method
+                      ?: sent.n ? "POST"
+                                : NULL,
         .url = f->url,
         .headers = sent.n ? headers : headers + 1,
         .body = sent.n ? sent : SLICE_EMPTY,

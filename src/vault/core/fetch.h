@@ -25,6 +25,7 @@ struct fetch {
     struct slice form;   /* the same as a form */
     const char *basic;   /* a secret in base64, sent in the place of a bearer; NULL: none */
     struct slice *link;  /* gets the answer's Link header, in the arena; NULL: nobody wants it */
+    const char *method;  /* NULL: as the body says */
 };
 
 /* The body of any answer to ret_body (in the arena), its status to ret_status. 0; ERR_CONFIG (no

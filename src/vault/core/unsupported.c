@@ -72,6 +72,8 @@ static const struct parameter database[] = {
 };
 
 static const struct parameter ldap[] = {
+    {"length", "use password_policy", {"64"}},
+    {"credential_type", "there are only passwords", {"password"}},
     {"rotation_period", ROOT_BY_HAND},
     {"rotation_policy", ROOT_BY_HAND},
     {"rotation_schedule", ROOT_BY_HAND},

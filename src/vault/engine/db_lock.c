@@ -39,12 +39,17 @@ int db_lock(struct db_lock *lock, struct request *rq, struct slice key, const st
         return take(lock, rq, key, false) ? 0 : -EBUSY;
     /* The places limit how many threads wait here. */
     const int r = db_place(rq, s, e);
-    if (r < 0)
-        return r;
+    if (r == 0)
+        (void)db_lock_key(lock, rq, key, true);
+    return r;
+}
+
+bool db_lock_key(struct db_lock *lock, struct request *rq, struct slice key, bool wait)
+{
     place_wait(rq->vault, true);
-    (void)take(lock, rq, key, true);
+    const bool taken = take(lock, rq, key, wait);
     place_wait(rq->vault, false);
-    return 0;
+    return taken;
 }
 
 void db_unlock(struct db_lock *lock)

@@ -20,6 +20,9 @@ struct db_lock {
  * the errors of db_place, and then waits for the holder. The periodic work gets -EBUSY instead. */
 int db_lock(struct db_lock *lock, struct request *rq, struct slice key, const struct db_server *s,
             struct err *e);
+/* The same for a caller that has its place. Returns false if it does not wait and the key is held.
+ */
+bool db_lock_key(struct db_lock *lock, struct request *rq, struct slice key, bool wait);
 /* It does nothing unless the lock is held. */
 void db_unlock(struct db_lock *lock);
 #define cleanup_db_lock __attribute__((cleanup(db_unlock)))

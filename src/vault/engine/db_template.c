@@ -15,7 +15,7 @@
 /* Appends the template's output to out. Returns 0 or a negative code with e set. */
 static int render(struct slice text, struct db_who who, struct buf *out, struct err *e)
 {
-    static const struct template_func *const tables[] = {db_template_funcs, NULL};
+    const struct template_func *const tables[] = {db_template_funcs, who.funcs, NULL};
     static const char *const names[] = {"DisplayName", "RoleName", NULL};
     static const struct value_type type = {"dbplugin.UsernameMetadata", names};
     static const char *const aws_names[] = {"DisplayName", "PolicyName", "Type", NULL};
@@ -25,14 +25,14 @@ static int render(struct slice text, struct db_who who, struct buf *out, struct 
     const struct value_struct data = {who.aws_type ? &aws_type : &type, fields};
     struct template *t;
     struct arena scratch;
-    int r =
-        template_parse("username_template", text, &(struct template_conf){.funcs = tables}, &t, e);
+    int r = template_parse(who.data ? "template" : "username_template", text,
+                           &(struct template_conf){.funcs = tables}, &t, e);
 
     if (r < 0)
         return r;
     arena_init(&scratch, MEMORY_MAX);
     r = template_execute(t,
-                         &(struct template_run){.data = value_of_struct(&data),
+                         &(struct template_run){.data = value_of_struct(who.data ?: &data),
                                                 .ctx = &who,
                                                 .arena = &scratch,
                                                 .out = out,
@@ -139,4 +139,17 @@ int db_template_name(struct arena *a, struct slice text, const struct db_who *wh
             p[i] = '-';
     *ret = slice_of(p, n);
     return 0;
+}
+
+int db_template_text(struct arena *a, struct slice text, const struct db_who *who, size_t max,
+                     struct slice *ret, struct err *e)
+{
+    cleanup_buf struct buf out = {.max = max};
+
+    if (text.n > max)
+        return err_say(e, ERR_CONFIG, "expected at most %zu bytes", max);
+    const int r = render(text, *who, &out, e);
+    *ret = slice_of(arena_dup(a, out.p, out.n), out.n);
+    buf_wipe(&out);
+    return r < 0 ? ERR_CONFIG : ret->p ? 0 : -ENOMEM;
 }

@@ -6,6 +6,7 @@
 #include "vault/cluster/cluster.h"
 #include "vault/core/outside.h"
 #include "vault/engine/database.h"
+#include "vault/engine/ldap/ldap_account.h"
 #include "vault/engine/db_call.h"
 #include "vault/engine/pki/acme/acme.h"
 #include "vault/identity/lockout.h"
@@ -281,6 +282,8 @@ static mount_work minute_work(const struct mount *m)
 
 static mount_work rotation_work(const struct mount *m)
 {
+    if (m->engine == &ldap_secrets_engine)
+        return ldap_account_rotate_due;
     return m->engine == &database_engine ? db_static_rotate_due : NULL;
 }
 

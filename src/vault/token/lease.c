@@ -189,7 +189,7 @@ static int current_ttls(struct request *rq, const struct lease *l, const struct 
 {
     struct lease_place saved;
 
-    *ret = (struct secret){.ttl_s = l->ttl_s, .max_ttl_s = l->max_ttl_s};
+    *ret = (struct secret){.ttl_s = l->ttl_s, .max_ttl_s = l->max_ttl_s, .internal = l->internal};
     if (!m->engine->renew_ttls)
         return 0;
     lease_enter(rq, m, l->id, &saved);

@@ -11,15 +11,7 @@ const char *const ldap_deref_names[] = {"never", "searching", "finding", "always
 /* The rows that a read shows come first, then the secrets. */
 enum { SHOWN_FIELDS = 30, OWN_FIELDS = SHOWN_FIELDS + 3 };
 static const struct field fields[] = {
-    {"url", F_LOWER, "ldap://127.0.0.1",
-     "ldap:// or ldaps://; several with commas are tried in turn"},
-    {"starttls", F_BOOL, NULL, "Requires StartTLS on ldap://"},
-    {"certificate", F_STR, NULL, "The directory's CAs in PEM; by default the system's"},
-    {"insecure_tls", F_BOOL, NULL, "Accepts any certificate"},
-    {"tls_min_version", F_STR, "tls12", "tls10, tls11, tls12 or tls13"},
-    {"tls_max_version", F_STR, "tls12", "Likewise"},
-    {"connection_timeout", F_SECONDS, "30", "For connecting to one URL"},
-    {"request_timeout", F_SECONDS, "90", "For all requests of one login"},
+    LDAP_LINK_FIELDS,
     {"binddn", F_STR, NULL, "The account that searches for users and groups"},
     {"discoverdn", F_BOOL, NULL, "Searches for the user even without such an account"},
     {"userdn", F_STR, NULL, "Where the users are"},
@@ -119,10 +111,6 @@ static int check_config(struct request *rq, const struct json *config)
     static const char *const schemas[] = {"openldap", "ad"};
     int r = check_urls(rq, config, "url", 1) ?: check_urls(rq, config, "rotation_url", 0);
 
-    r = r ?: check_filter(rq, config, "userfilter", "UserAttr");
-    /* With tokenGroups the filter is not used. It is checked when that setting is turned off. */
-    if (!json_get_bool(config, "use_token_groups", false))
-        r = r ?: check_filter(rq, config, "groupfilter", "UserDN");
     r = r ?: check_tls(rq, config);
     r = r ?: check_choice(rq, config, "schema", schemas, ARRAY_LEN(schemas));
     r = r
@@ -135,6 +123,19 @@ static int check_config(struct request *rq, const struct json *config)
     return r ?: check_number(rq, config, "max_page_size", INT32_MAX);
 }
 
+int ldap_config_take(struct request *rq, size_t n, struct json *config)
+{
+    /* The password of an unfinished rotation must not be sent for another account. */
+    if (req_given(rq, "binddn") && !slice_eq(req_str(rq, "binddn"), json_get_str(config, "binddn")))
+        json_remove(config, SLICE_LIT(LDAP_NEXT_PASSWORD));
+    fields_store(rq, rq->route->fields, n, config);
+    if (strchr(req_cstr(rq, "bindpass"), '\n'))
+        req_warn(
+            rq,
+            "bindpass has a newline, which counts as part of the password; printf %%s adds none");
+    return check_config(rq, config);
+}
+
 static int write_config(struct request *rq)
 {
     struct json *config = NULL;
@@ -143,15 +144,12 @@ static int write_config(struct request *rq)
     if (r < 0 && r != -ENOENT)
         return r;
     config = r == 0 ? config : json_obj(rq->arena);
-    /* The password of an unfinished rotation must not be sent for another account. */
-    if (req_given(rq, "binddn") && !slice_eq(req_str(rq, "binddn"), json_get_str(config, "binddn")))
-        json_remove(config, SLICE_LIT(LDAP_NEXT_PASSWORD));
-    fields_store(rq, fields, OWN_FIELDS, config);
-    if (strchr(req_cstr(rq, "bindpass"), '\n'))
-        req_warn(
-            rq,
-            "bindpass has a newline, which counts as part of the password; printf %%s adds none");
-    r = check_config(rq, config) ?: auth_params_take(rq, config);
+    r = ldap_config_take(rq, OWN_FIELDS, config);
+    r = r ?: check_filter(rq, config, "userfilter", "UserAttr");
+    /* With tokenGroups the filter is not used. It is checked when that setting is turned off. */
+    if (!json_get_bool(config, "use_token_groups", false))
+        r = r ?: check_filter(rq, config, "groupfilter", "UserDN");
+    r = r ?: auth_params_take(rq, config);
     return r ?: view_put_json(&rq->view, SLICE_LIT("config"), config);
 }
 

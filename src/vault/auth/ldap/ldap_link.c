@@ -1,11 +1,11 @@
 #include "vault/auth/ldap/ldap_link.h"
 
 #include <openldap.h>
-#include <openssl/pkcs12.h>
 
 #include "vault/auth/ldap/ldap.h"
 #include "vault/auth/ldap/ldap_text.h"
 #include "vault/core/outside.h"
+#include "vault/engine/db_call.h"
 
 #define DEFAULT_TIMEOUT_S 60   /* For a timeout of 0, as in Vault. */
 #define TIMEOUT_MAX_S     3600 /* A thread waits that long, and no client does. */
@@ -276,9 +276,14 @@ int ldap_link_bind(struct ldap_link *l, struct slice dn, struct slice password)
     return r;
 }
 
+static struct slice bind_name(const struct ldap_link *l)
+{
+    return json_get_str(l->config, json_get(l->config, LDAP_PRINCIPAL) ? LDAP_PRINCIPAL : "binddn");
+}
+
 int ldap_link_bind_service(struct ldap_link *l)
 {
-    const struct slice dn = json_get_str(l->config, "binddn");
+    const struct slice dn = bind_name(l);
     const struct slice next = json_get_str(l->config, LDAP_NEXT_PASSWORD);
     int r = ldap_link_bind(l, dn, json_get_str(l->config, "bindpass"));
 
@@ -404,47 +409,146 @@ static int replace_value(struct ldap_link *l, struct slice dn, const char *attri
     return await_result(l, sent, &id, LDAP_RES_MODIFY);
 }
 
-/* Active Directory takes the password in quotes, in UTF-16 with the low byte first. */
-static int set_unicode_password(struct ldap_link *l, struct slice dn, struct slice password)
+int ldap_link_find(struct ldap_link *l, const char *attribute, struct slice value,
+                   struct slice *ret)
 {
-    const struct slice quoted = arena_fmt(l->rq->arena, "\"%.*s\"", SLICE_ARG(password));
-    unsigned char *text = NULL;
-    int n = 0;
+    struct arena *a = l->rq->arena;
+    const struct slice escaped = ldap_escape_filter(a, value);
+    const struct ldap_search search = {
+        slice_str(text_of(l, attribute ? json_get_str(l->config, "userdn") : value)),
+        attribute ? arena_fmt(a, "(%s=%.*s)", attribute, SLICE_ARG(escaped))
+                  : SLICE_LIT("(objectClass=*)"),
+        attribute ? LDAP_SCOPE_SUBTREE : LDAP_SCOPE_BASE};
+    struct json *entries = NULL;
+    const int r = ldap_link_search(l, &search, &entries);
 
-    if (!quoted.n || !OPENSSL_utf82uni((const char *)quoted.p, (int)quoted.n, &text, &n))
-        return LDAP_NO_MEMORY;
-    for (int i = 0; i < n; i += 2) {
-        const unsigned char high = text[i];
-        text[i] = text[i + 1];
-        text[i + 1] = high;
-    }
-    const int code = replace_value(l, dn, "unicodePwd", slice_of(text, (size_t)n - 2));
-    OPENSSL_clear_free(text, (size_t)n);
-    return code;
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (entries->n != 1)
+        return err_say(&l->dial.error, ERR_CONFIG,
+                       "expected one entry with %.*s at \"%.*s\", but received %zu",
+                       SLICE_ARG(search.filter), SLICE_ARG(search.base), entries->n);
+    *ret = json_get_str(entries->first, "dn");
+    return 0;
 }
 
-/* By RFC 3062 the directory hashes the password, which it would store in the clear otherwise. */
-static int set_user_password(struct ldap_link *l, struct slice old, struct slice password)
+static bool is_dn(struct slice name)
 {
-    struct berval before = berval_of(l, old), after = berval_of(l, password);
-    int id = 0;
-    const int sent = after.bv_len ? ldap_passwd(l->session, NULL, &before, &after, NULL, NULL, &id)
-                                  : LDAP_NO_MEMORY;
+    return name.n && memchr(name.p, '=', name.n);
+}
 
+int ldap_link_find_self(struct ldap_link *l, struct slice *ret)
+{
+    return ldap_link_find(l, is_dn(bind_name(l)) ? NULL : "userPrincipalName", bind_name(l), ret);
+}
+
+/* libldap's own failures are negative. The next two leave open what a server behind has done. */
+static int result_of_change(struct ldap_link *l, int code, const char *what)
+{
+    const int r = result_of(l, code, what);
+
+    return code > 0 && code != LDAP_OTHER && code != LDAP_UNAVAILABLE ? -EACCES : r;
+}
+
+static bool is_ad(const struct ldap_link *l)
+{
+    return slice_eq_str(json_get_str(l->config, "schema"), "ad");
+}
+
+/* By RFC 3062 the directory hashes the password, which it would store in the clear otherwise. With
+ * an old password, the entry is the one that is bound. */
+static int send_password(struct ldap_link *l, struct slice dn, struct slice old,
+                         struct slice password)
+{
+    struct arena *a = l->rq->arena;
+    struct berval user = berval_of(l, dn), before = berval_of(l, old),
+                  after = berval_of(l, password);
+    int id = 0;
+
+    if (is_ad(l))
+        return replace_value(l, dn, "unicodePwd",
+                             ldap_utf16le(a, arena_fmt(a, "\"%.*s\"", SLICE_ARG(password))));
+    const int sent = user.bv_len && after.bv_len
+                         ? ldap_passwd(l->session, old.n ? NULL : &user, old.n ? &before : NULL,
+                                       &after, NULL, NULL, &id)
+                         : LDAP_NO_MEMORY;
     return await_result(l, sent, &id, LDAP_RES_EXTENDED);
 }
 
-int ldap_link_set_password(struct ldap_link *l, struct slice dn, struct slice old,
-                           struct slice password)
+int ldap_link_set_password(struct ldap_link *l, struct slice old, struct slice password)
 {
-    const int code = slice_eq_str(json_get_str(l->config, "schema"), "ad")
-                         ? set_unicode_password(l, dn, password)
-                         : set_user_password(l, old, password);
-    const int r = result_of(l, code, "set the password");
+    struct slice dn = bind_name(l);
+    int r = is_ad(l) && !is_dn(dn) ? ldap_link_find_self(l, &dn) : 0;
 
+    r = r ?: result_of_change(l, send_password(l, dn, old, password), "set the password");
     if (r == 0)
-        return ldap_link_bind(l, dn, password) == 0 ? 0 : ERR_UNAVAILABLE;
-    /* libldap's own failures are negative. The next two leave open what a server behind has done.
-     */
-    return code > 0 && code != LDAP_OTHER && code != LDAP_UNAVAILABLE ? -EACCES : r;
+        return ldap_link_bind(l, bind_name(l), password) == 0 ? 0 : ERR_UNAVAILABLE;
+    return r == ERR_CONFIG ? -EACCES : r;
+}
+
+int ldap_link_reset_password(struct ldap_link *l, struct slice dn, struct slice password)
+{
+    if (!db_still_leads(l->rq))
+        return ERR_NOT_LEADER;
+    return result_of_change(l, send_password(l, dn, SLICE_EMPTY, password), "set the password");
+}
+
+static bool has_type(const struct json *object, const char *type)
+{
+    return slice_eq_str(json_get_str(object, "type"), type);
+}
+
+static LDAPMod *modification_of(struct ldap_link *l, const struct json *part)
+{
+    struct arena *a = l->rq->arena;
+    const struct json *values = json_get(part, "values");
+    struct berval **list = (struct berval **)arena_alloc(a, (values->n + 1) * sizeof(void *));
+    const int operation = has_type(part, "add")      ? LDAP_MOD_ADD
+                          : has_type(part, "delete") ? LDAP_MOD_DELETE
+                                                     : LDAP_MOD_REPLACE;
+    const LDAPMod result = {operation | LDAP_MOD_BVALUES,
+                            text_of(l, json_get_str(part, "attribute")),
+                            {.modv_bvals = list}};
+
+    if (!list)
+        return NULL;
+    json_each (value, values) {
+        const struct berval bytes = berval_of(l, value->text);
+        *list++ = arena_dup(a, &bytes, sizeof bytes);
+    }
+    *list = NULL;
+    return arena_dup(a, &result, sizeof result);
+}
+
+int ldap_link_change(struct ldap_link *l, const struct json *change)
+{
+    const struct json *parts = json_get(change, "parts");
+    const char *dn = text_of(l, json_get_str(change, "dn"));
+    LDAPMod **list = (LDAPMod **)arena_alloc(l->rq->arena, (parts->n + 1) * sizeof(void *));
+    size_t n = 0;
+    int id = 0, code = 0;
+
+    json_each (part, list ? parts : NULL)
+        list[n++] = modification_of(l, part);
+    if (!list || arena_failed(l->rq->arena))
+        return -ENOMEM;
+    list[n] = NULL;
+    if (!db_still_leads(l->rq))
+        return ERR_NOT_LEADER;
+    if (has_type(change, "add"))
+        code =
+            await_result(l, ldap_add_ext(l->session, dn, list, NULL, NULL, &id), &id, LDAP_RES_ADD);
+    else if (has_type(change, "delete"))
+        code =
+            await_result(l, ldap_delete_ext(l->session, dn, NULL, NULL, &id), &id, LDAP_RES_DELETE);
+    else
+        code = await_result(l, ldap_modify_ext(l->session, dn, list, NULL, NULL, &id), &id,
+                            LDAP_RES_MODIFY);
+    const int r = result_of_change(l, code, dn);
+    /* A change is refused as a whole, so with several values the others may still be to do. */
+    const bool is_single = n == 1 && json_get(parts->first, "values")->n <= 1;
+    if (code == LDAP_NO_SUCH_OBJECT ||
+        (is_single && (code == LDAP_NO_SUCH_ATTRIBUTE || code == LDAP_TYPE_OR_VALUE_EXISTS)))
+        return -EALREADY;
+    return r;
 }

@@ -59,7 +59,20 @@ int ldap_link_search(struct ldap_link *l, const struct ldap_search *search, stru
 /* Sets the password of the entry that is bound, in the way of the configuration's schema, and binds
  * with it. Returns -EACCES if the directory has refused it. After any other failure it may have
  * been set. */
-int ldap_link_set_password(struct ldap_link *l, struct slice dn, struct slice old,
-                           struct slice password);
+int ldap_link_set_password(struct ldap_link *l, struct slice old, struct slice password);
+/* The same for another entry, without the bind. This and the next return ERR_NOT_LEADER, and send
+ * nothing, on a node that is no longer active. */
+int ldap_link_reset_password(struct ldap_link *l, struct slice dn, struct slice password);
+/* Sends {"dn", "type": add, delete or modify, "parts": [{"type": add, delete or replace,
+ * "attribute", "values"}]}. A refusal is -EACCES, or -EALREADY if the entry is gone or is as the
+ * change would leave it. */
+int ldap_link_change(struct ldap_link *l, const struct json *change);
+
+/* Gives the DN of the entry below userdn whose attribute has that value, as the directory spells
+ * it. If attribute is NULL, value is a DN. Returns ERR_CONFIG unless there is exactly one. */
+int ldap_link_find(struct ldap_link *l, const char *attribute, struct slice value,
+                   struct slice *ret);
+/* The same for binddn, which may be a principal name of Active Directory. */
+int ldap_link_find_self(struct ldap_link *l, struct slice *ret);
 
 #endif

@@ -68,9 +68,9 @@ static int rotate_by(struct ldap_link *link, struct rotation *rotation)
     link->config = rotation->config;
     rotation->next = json_get_str(link->config, LDAP_NEXT_PASSWORD);
     const int bound = ldap_link_bind_service(link);
-    r = bound != 0 ? MIN(bound, 0)
-                   : ldap_link_set_password(link, json_get_str(link->config, "binddn"),
-                                            json_get_str(link->config, "bindpass"), rotation->next);
+    r = bound != 0
+            ? MIN(bound, 0)
+            : ldap_link_set_password(link, json_get_str(link->config, "bindpass"), rotation->next);
     rotation->succeeded = r == 0;
     const bool is_known = r == 0 || r == -EACCES || (bound < 0 && !rotation->is_resumed);
     const int stored = is_known ? vault_internal(rq->vault, store_outcome, rotation) : 0;
@@ -83,13 +83,14 @@ static int rotate_by(struct ldap_link *link, struct rotation *rotation)
                     link->dial.error.msg);
 }
 
-static int make_password(struct request *rq, const struct json *config, struct slice *ret)
+int ldap_make_password(struct request *rq, const struct json *config, struct slice *ret,
+                       struct err *e)
 {
     const struct slice policy = json_get_str(config, "password_policy");
 
     if (policy.n && password_by_policy(rq, policy, ret) != 0)
-        return req_fail(rq, 400, "the password policy \"%.*s\" makes no password",
-                        SLICE_ARG(policy));
+        return err_say(e, ERR_CONFIG, "the password policy \"%.*s\" makes no password",
+                       SLICE_ARG(policy));
     /* It begins with a character of each kind, for directories that ask for them. */
     if (!policy.n)
         *ret = arena_fmt(rq->arena, "A1a-%.*s", SLICE_ARG(ident_base62(rq->arena, PASSWORD_CHARS)));
@@ -109,7 +110,7 @@ static int copy_config(struct request *own, void *ctx)
 
 /* The request's own transaction does not read the configuration, or it would conflict with the
  * transactions of the rotation, and run again. */
-static int rotate(struct request *rq)
+int ldap_rotate_root(struct request *rq)
 {
     cleanup_ldap_link struct ldap_link link = {rq, NULL, {rq->vault, .fd = -1}};
     struct rotation rotation = {rq};
@@ -120,7 +121,9 @@ static int rotate(struct request *rq)
         (!json_get_str(link.config, "binddn").n || !json_get_str(link.config, "bindpass").n))
         return req_fail(rq, 400, "auth is not using authenticated search, no root to rotate");
     const struct slice url = json_get_str(link.config, "rotation_url");
-    r = r ?: make_password(rq, link.config, &rotation.next);
+    r = r ?: ldap_make_password(rq, link.config, &rotation.next, &link.dial.error);
+    if (r == ERR_CONFIG)
+        return req_fail(rq, 400, "%s", link.dial.error.msg);
     r = r ?: ldap_link_open(&link, url.n ? url : json_get_str(link.config, "url"));
     if (r == ERR_UNAVAILABLE)
         return req_fail(rq, 502, "the password is unchanged: %s", link.dial.error.msg);
@@ -134,6 +137,6 @@ static int rotate(struct request *rq)
 }
 
 const struct route ldap_rotate_routes[] = {
-    {"config/rotate-root", .write = rotate,
+    {"config/rotate-root", .write = ldap_rotate_root,
      .help = "Gives binddn a password that only vault knows"},
     {NULL}};

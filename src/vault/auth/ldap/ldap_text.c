@@ -231,3 +231,26 @@ int ldap_server_parse(struct arena *a, struct slice url, struct ldap_server *ret
     ldap_free_urldesc(parts);
     return good && ret->host && ret->port ? 0 : -EINVAL;
 }
+
+static uint8_t *put_unit(uint8_t *to, uint32_t unit)
+{
+    to[0] = (uint8_t)unit;
+    to[1] = (uint8_t)(unit >> 8);
+    return to + 2;
+}
+
+struct slice ldap_utf16le(struct arena *a, struct slice text)
+{
+    uint8_t *start = arena_alloc(a, 2 * text.n + 1), *to = start;
+
+    if (!start)
+        return SLICE_EMPTY;
+    for (size_t n = 0; text.n; text = slice_skip(text, n)) {
+        const uint32_t c = utf8_decode(text, &n);
+        if (c > 0xffff)
+            to = put_unit(to, 0xd800 | (c - 0x10000) >> 10);
+        to = put_unit(to, c > 0xffff ? 0xdc00 | (c & 0x3ff) : c);
+    }
+    *to = 0;
+    return slice_of(start, (size_t)(to - start));
+}

@@ -50,6 +50,9 @@ struct slice ldap_dn_value(struct arena *a, struct slice dn, const char *attribu
 /* Returns "S-1-5-21-…" for a security identifier of Windows (MS-DTYP 2.4.2), or an empty slice. */
 struct slice ldap_sid_text(struct arena *a, struct slice sid);
 
+/* Returns the text in UTF-16 with the low byte first, as Active Directory takes passwords. */
+struct slice ldap_utf16le(struct arena *a, struct slice text);
+
 struct ldap_server {
     const char *host, *port;
     bool is_ldaps;

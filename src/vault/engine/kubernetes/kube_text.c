@@ -1,0 +1,139 @@
+#include "vault/engine/kubernetes/kube_text.h"
+
+#include "vault/auth/service_account.h"
+#include "vault/engine/stored.h"
+#include "wire/config/yaml.h"
+
+#define TEXT_MAX  ((size_t)256 << 10) /* The ClusterRole admin has a twentieth of these bytes, */
+#define NODES_MAX 10000               /* and of these values. An alias counts each time. */
+#define DEPTH_MAX 16
+
+/* Scalars become strings, and null an empty one. Returns NULL beyond a limit. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static struct json *convert(struct arena *a, const struct yaml_node *node, int depth, int *count)
+{
+    if (++*count > NODES_MAX || depth > DEPTH_MAX)
+        return NULL;
+    if (node->kind == YAML_SCALAR)
+        return json_str(a, node->style == YAML_PLAIN && yaml_text_is_null(node->text) ? SLICE_EMPTY
+                                                                                      : node->text);
+    struct json *result = node->kind == YAML_MAPPING ? json_obj(a) : json_arr(a);
+    for (const struct yaml_node *item = node->first; item; item = item->next) {
+        struct json *value = convert(a, item, depth + 1, count);
+        if (!value)
+            return NULL;
+        if (node->kind == YAML_MAPPING)
+            json_set(result, item->key->text, value);
+        else
+            json_add(result, value);
+    }
+    return result;
+}
+
+static int parse(struct arena *a, struct slice text, struct json **ret, struct err *e)
+{
+    const struct slice trimmed = slice_trim(text, " \t\r\n");
+    const struct yaml_document *document = NULL;
+    int count = 0;
+
+    if (text.n > TEXT_MAX)
+        return err_say(e, ERR_LIMIT, "it has more than %zu bytes", TEXT_MAX);
+    const int r =
+        yaml_parse_first(a, slice_starts(trimmed, SLICE_LIT("{")) ? trimmed : text, &document, e);
+    if (r < 0)
+        return r;
+    *ret = document && document->root->kind == YAML_MAPPING ? convert(a, document->root, 0, &count)
+                                                            : NULL;
+    return *ret ? 0
+                : err_say(e, ERR_MALFORMED, "expected an object with at most %d values", NODES_MAX);
+}
+
+struct shape {
+    const char *key;
+    enum json_kind kind, items;
+};
+
+static int check_shape(const struct json *object, const struct shape *shapes, struct err *e)
+{
+    if (!object || object->kind != JSON_OBJ)
+        return err_say(e, ERR_MALFORMED, "expected an object");
+    json_each (member, object) {
+        const struct shape *s = shapes;
+        while (s->key && !slice_eq_str(member->key, s->key))
+            s++;
+        bool good = s->key && member->kind == s->kind;
+        json_each (item, member)
+            good &= item->kind == s->items;
+        if (!good)
+            return err_say(e, ERR_MALFORMED, "\"%.*s\" %s", SLICE_ARG(member->key),
+                           s->key ? "has the wrong type" : "is not known");
+    }
+    return 0;
+}
+
+static const struct comparison {
+    const char *name;
+    bool has_values, negates;
+} comparisons[] = {{"In", true, false},
+                   {"NotIn", true, true},
+                   {"Exists", false, false},
+                   {"DoesNotExist", false, true}};
+
+static const struct comparison *comparison_of(const struct json *expression)
+{
+    const struct json *values = json_get(expression, "values");
+
+    for (size_t i = 0; i < ARRAY_LEN(comparisons); i++)
+        if (slice_eq_str(json_get_str(expression, "operator"), comparisons[i].name) &&
+            comparisons[i].has_values == (values && values->n))
+            return &comparisons[i];
+    return NULL;
+}
+
+int kube_selector_parse(struct arena *a, struct slice text, struct json **ret, struct err *e)
+{
+    static const struct shape selector[] = {
+        {"matchLabels", JSON_OBJ, JSON_STR}, {"matchExpressions", JSON_ARR, JSON_OBJ}, {NULL}};
+    static const struct shape expression[] = {
+        {"key", JSON_STR}, {"operator", JSON_STR}, {"values", JSON_ARR, JSON_STR}, {NULL}};
+
+    *ret = NULL;
+    int r = parse(a, text, ret, e) ?: check_shape(*ret, selector, e);
+    json_each (item, json_get(*ret, "matchExpressions")) {
+        r = r ?: check_shape(item, expression, e);
+        if (r == 0 && (!json_get_str(item, "key").n || !comparison_of(item)))
+            r = err_say(
+                e, ERR_MALFORMED,
+                "expected a key, and In or NotIn with values, or Exists or DoesNotExist without");
+    }
+    return r;
+}
+
+bool kube_selector_matches(const struct json *selector, const struct json *labels)
+{
+    json_each (item, json_get(selector, "matchExpressions")) {
+        const struct comparison *c = comparison_of(item);
+        const struct json *label = json_get_slice(labels, json_get_str(item, "key"));
+        if (!c || c->negates == (label && (!c->has_values ||
+                                           stored_list_has(json_get(item, "values"), label->text))))
+            return false;
+    }
+    return label_selector_matches(json_get(selector, "matchLabels"), labels);
+}
+
+int kube_rules_parse(struct arena *a, struct slice text, struct json **ret, struct err *e)
+{
+    static const struct shape rule[] = {
+        {"apiGroups", JSON_ARR, JSON_STR},     {"resources", JSON_ARR, JSON_STR},
+        {"resourceNames", JSON_ARR, JSON_STR}, {"nonResourceURLs", JSON_ARR, JSON_STR},
+        {"verbs", JSON_ARR, JSON_STR},         {NULL}};
+    struct json *manifest = NULL;
+    int r = parse(a, text, &manifest, e);
+
+    *ret = json_get(manifest, "rules");
+    if (!*ret || (*ret)->kind != JSON_ARR)
+        return r ?: err_say(e, ERR_MALFORMED, "expected the list \"rules\"");
+    json_each (item, *ret)
+        r = r ?: check_shape(item, rule, e);
+    return r;
+}

@@ -1,0 +1,17 @@
+/* Any bytes as LDIF. Each change has a DN. */
+#include "vault/engine/ldap/ldif.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct json *changes = NULL;
+    struct arena a;
+
+    arena_init(&a, (size_t)64 << 20);
+    if (ldif_parse(&a, slice_of(data, size), &changes, NULL) == 0)
+        json_each (change, changes)
+            assert(json_get_str(change, "dn").n);
+    arena_deinit(&a);
+    return 0;
+}
