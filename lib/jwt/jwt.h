@@ -12,7 +12,7 @@
 #include "jwt/jws.h"
 #include "wire/json/json.h"
 
-#define JWT_TEXT_MAX    ((size_t)64 * 1024) /* Many groups make a token of some 20 KiB. */
+#define JWT_TEXT_MAX    ((size_t)512 * 1024) /* This holds 10,000 groups that are named by UUIDs. */
 #define JWT_MEMBERS_MAX 500 /* of the header, and of the payload; real ones have about 20 */
 
 struct jwt {

@@ -271,18 +271,20 @@ def test_jwt_keys_are_fetched_kept_and_fetched_again(vault, root, mount, keys):
         root.must(root.write(f"{path}/role/r", ROLE), 204)
         good = claims(iss=stub.url)
         stub.requests.clear()
+        start = time.monotonic()
         for _ in range(3):
             c.must(c.write(f"{path}/login", role="r", jwt=keys[0].token(good)), 200)
         assert stub.requests == ["/.well-known/openid-configuration", "/keys"]
         # A key nobody knows is asked for, but not again and again.
         issuer.keys = [keys[1]]
-        for _ in range(3):
-            refused(c.write(f"{path}/login", role="r", jwt=keys[1].token(good)), "no known key")
-        assert len(stub.requests) == 2
-        time.sleep(10.5)
         c.must(c.write(f"{path}/login", role="r", jwt=keys[1].token(good)), 200)
-        refused(c.write(f"{path}/login", role="r", jwt=keys[0].token(good)), "no known key")
-        assert len(stub.requests) == 4
+        withdrawn = keys[0].token(good)
+        for _ in range(50):
+            refused(c.write(f"{path}/login", role="r", jwt=withdrawn), "no known key")
+        assert 5 <= stub.requests.count("/keys") <= 6 + (time.monotonic() - start) / 2
+        issuer.keys = keys
+        time.sleep(2)
+        c.must(c.write(f"{path}/login", role="r", jwt=withdrawn), 200)
         refused(c.write(f"{path}/login", role="r", jwt=keys[1].token(claims(iss="x"))),
                 "invalid issuer")
 

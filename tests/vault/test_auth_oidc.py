@@ -2,6 +2,7 @@
 import base64
 import concurrent.futures
 import hashlib
+import json
 import secrets
 import socket
 import threading
@@ -12,6 +13,7 @@ import pytest
 
 from auth_stubs import SigningKey, Stub, b64url
 from harness.oidc_login import CALLBACK, login, query_of, return_to
+from harness.oidc_provider import part_of
 
 SECRET = "client: s3cret+"
 ROLE = dict(allowed_redirect_uris=[CALLBACK, "https://app.example.com/back"], user_claim="sub", oidc_scopes="email,openid", token_policies="p")
@@ -143,13 +145,88 @@ def test_the_access_token_has_to_match_at_hash(mount):
         mount.login(status, at_hash=b64url(hashlib.sha256(token).digest()[:16]))
 
 
-def test_entra_id_works_while_the_token_lists_the_groups(mount):
-    mount.configure(400, provider_config={"provider": "azure", "fetch_groups": True})
-    mount.configure(provider_config={"provider": "azure", "fetch_groups": False})
-    mount.configure(provider_config={"provider": "azure"})
+def map_groups(mount, *names):
+    """Gives each external group a policy of its name."""
+    c = mount.root
+    accessor = c.read(f"sys/{mount.path}").data["accessor"]
+    for name in names:
+        group = c.must(c.write("identity/group", type="external", policies=name)).data["id"]
+        c.must(c.write("identity/group-alias", name=name, mount_accessor=accessor, canonical_id=group))
     mount.role(groups_claim="groups")
-    mount.login(groups=["g"])
-    mount.login(400, _claim_names={"groups": "src1"})
+
+
+def test_a_token_may_have_ten_thousand_groups(mount):
+    groups = [f"{n:036}" for n in range(10000)]
+    map_groups(mount, groups[-1])
+    assert mount.login(groups=groups).auth["identity_policies"] == groups[-1:]
+    assert "longer than" in mount.login(400, groups=groups + groups[:500]).text
+
+
+def test_groups_come_from_entra_id(root, mount):
+    def graph(path, query, headers, body):
+        assert (headers["Authorization"], body) == ("Bearer access", {"securityEnabledOnly": False})
+        return second if query else (200, {"value": ["a"], "@odata.nextLink": f"{stub.url}{path}?page=2"})
+
+    map_groups(mount, "a", "b", "listed")
+    overage = dict(_claim_names={"groups": "src1"})
+    with Stub(graph) as stub:
+        settings = dict(provider="azure", api_url=stub.url)
+        mount.configure(provider_config=settings)
+        assert mount.login(groups=["listed"]).auth["identity_policies"] == ["listed"] and not stub.requests
+        for second in [(429, {"error": {"message": "Too many"}}), (200, {}), (200, b""), (200, {"value": [1]}), (200, {"value": ["b"] * 11000}),
+                       (200, {"value": [], "@odata.nextLink": f"{mount.provider.url}/page"})]:
+            mount.login(502, **overage)
+        assert "status 429: Too many" in mount.vault.log and "/page" not in mount.provider.requests
+        second = 200, {"value": ["b"]}
+        assert mount.login(**overage).auth["identity_policies"] == ["a", "b"]
+        mount.configure(provider_config=settings | dict(fetch_groups=True))
+        assert mount.login(groups=["listed"]).auth["identity_policies"] == ["a", "b"]
+        assert stub.requests[-2] == "/v1.0/me/getMemberObjects"
+        mount.role(role_type="jwt", bound_audiences="vault", bound_claims={"groups": "b"})
+        for oid, access, status in ("id", "", 400), (None, "access", 400), ("id", "access", 200):
+            jwt = mount.provider.id_token(dict(nonce=None), oid=oid)
+            root.must(root.write(f"{mount.path}/login", jwt=jwt, distributed_claim_access_token=access), status)
+        assert stub.requests[-2] == "/v1.0/users/id/getMemberObjects"
+
+
+def test_groups_and_schemas_come_from_google(root, mount, keys, tmp_path):
+    def google(path, query, headers, form=None):
+        if form:
+            signed, signature = form["assertion"].rsplit(".", 1)
+            assert b64url(keys[1]._openssl("dgst", "-sha256", "-sign", keys[1].path, text=signed.encode())) == signature
+            assert part_of(signed).items() >= dict(iss="vault@example.com", sub="admin@example.com", aud=stub.url + path).items()
+            assert form["grant_type"] == "urn:ietf:params:oauth:grant-type:jwt-bearer"
+            return 200, {"access_token": "google"}
+        assert headers["Authorization"] == "Bearer google"
+        if path == "/admin/directory/v1/users/ann":
+            return 200, {"customSchemas": {query["customFieldMask"][0]: {"team": "ops"}, "sub": "bo"}}
+        assert (path, query["domain"]) == ("/admin/directory/v1/groups", ["example.com"])
+        if query["userKey"][0] not in parents:
+            return 403, {"error": {"message": "Not Authorized"}}
+        page = int(query.get("pageToken", "0")[0])
+        rest = parents[query["userKey"][0]][page:]
+        return 200, ({"groups": [{"email": rest[0]}], "nextPageToken": str(page + 1)} if rest else {})
+
+    parents = {"ann": ["a", "b+c"], "a": ["b+c"], "b+c": ["d"], "d": ["a", "e"], "e": []}
+    map_groups(mount, "a", "b+c", "d", "e")
+    with Stub(google) as stub:
+        account = json.dumps(dict(client_email="vault@example.com", private_key=keys[1].path.read_text(), token_uri=f"{stub.url}/token"))
+        settings = dict(provider="gsuite", api_url=stub.url, gsuite_service_account=account, gsuite_admin_impersonate="admin@example.com",
+                        fetch_groups=True, domain="example.com")
+        for wrong in dict(gsuite_service_account=""), dict(impersonate_principal="a"), dict(groups_recurse_max_depth=-1), dict(fetch_groups="yes"):
+            mount.configure(400, provider_config=settings | wrong)
+        for depth, count in (0, 2), (1, 3), (9, 4):
+            mount.configure(provider_config=settings | dict(groups_recurse_max_depth=depth))
+            assert mount.login().auth["identity_policies"] == ["a", "b+c", "d", "e"][:count]
+        assert "PRIVATE" not in root.read(f"{mount.path}/config").text
+        assert mount.login(sub="e").auth["policies"] == ["default", "p"]
+        del parents["e"]
+        mount.login(502)
+        mount.configure(provider_config=settings | dict(gsuite_service_account=str(tmp_path / "key"), fetch_user_info=True, user_custom_schemas="Job"))
+        mount.role(claim_mappings={"/Job/team": "team"}, bound_subject="ann")
+        mount.login(502)
+        (tmp_path / "key").write_text(account)
+        assert mount.login().auth["metadata"]["team"] == "ops"
 
 
 def test_the_user_info_counts_only_for_its_own_subject(mount):

@@ -98,7 +98,7 @@ def test_metadata_adds_no_claim_and_a_token_is_bounded(provider, root, name):
     assert root.write(f"{OIDC}/role/{name}", template="{{identity.entity.metadata}}").status == 400
 
     provider.put(f"identity/entity/id/{provider.entity}", metadata={"email": "a" * 500})
-    provider.put(f"{OIDC}/role/{name}", template='{"a": [%s]}' % ",".join(["{{identity.entity.metadata.email}}"] * 200))
+    provider.put(f"{OIDC}/role/{name}", template='{"a": [%s]}' % ",".join(["{{identity.entity.metadata.email}}"] * 800))
     assert "longer than" in root.read(f"{OIDC}/token/{name}", by=provider.token).errors[0]
 
 

@@ -2,6 +2,7 @@
 #include "vault/auth/jwt.h"
 
 #include "base/clock.h"
+#include "vault/auth/jwt_directory.h"
 #include "vault/auth/params.h"
 
 static bool supported(const struct json *config, struct slice alg)
@@ -108,7 +109,13 @@ static int login(struct request *rq)
         r = jwt_check_token(rq, config, role, slice_trim(req_str(rq, "jwt"), " \t\r\n"), &t);
     if (r == 0)
         r = check_issuer(rq, config, t.claims);
-    return r == 0 ? jwt_grant(rq, name, role, t.claims, false) : r;
+    if (r != 0)
+        return r;
+    struct json *claims = json_clone(rq->arena, t.claims);
+    r = jwt_directory_fetch(rq, config, role,
+                            slice_trim(req_str(rq, "distributed_claim_access_token"), " \t\r\n"),
+                            claims);
+    return r ?: jwt_grant(rq, name, role, claims, false);
 }
 
 static int login_role(struct request *rq, struct slice *ret)
@@ -134,9 +141,11 @@ static int renew(struct request *rq, struct auth *a)
     return r;
 }
 
-static const struct field login_fields[] = {{"role", F_LOWER, NULL, "The role"},
-                                            {"jwt", F_STR, NULL, "The signed token"},
-                                            {NULL, F_END, NULL, NULL}};
+static const struct field login_fields[] = {
+    {"role", F_LOWER, NULL, "The role"},
+    {"jwt", F_STR, NULL, "The signed token"},
+    {"distributed_claim_access_token", F_STR, NULL, "Reads its groups from Microsoft Graph"},
+    {NULL, F_END, NULL, NULL}};
 
 static const struct route login_routes[] = {{"login", .write = login, .fields = login_fields,
                                              .anon = true,

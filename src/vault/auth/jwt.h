@@ -4,8 +4,8 @@
  *
  * Stored below the mount: config; role/NAME; client and login/, for the browser; jwks, the key
  * set last fetched and when. Keys are fetched when there are none, when a token names one we do not
- * have, and when they have grown old; never more often than every JWT_FETCH_PAUSE_S, so that
- * made-up tokens cost the issuer nothing.
+ * have, and when they have grown old. After JWT_FETCH_BURST fetches there is one in
+ * JWT_FETCH_EVERY_S, so that made-up tokens cost the issuer little.
  */
 #ifndef VAULT_AUTH_JWT_H
 #define VAULT_AUTH_JWT_H
@@ -14,7 +14,9 @@
 #include "vault/auth/jwt_checks.h"
 #include "vault/core/engine.h"
 
-#define JWT_FETCH_PAUSE_S 10
+#define JWT_FETCH_BURST   5
+#define JWT_FETCH_EVERY_S 2
+#define JWT_FETCH_PAUSE_S 10   /* after a failure */
 #define JWT_KEYS_AGE_S    3600 /* then fetched anew: what the issuer took back must go */
 #define JWT_PAIRS_MAX     16   /* in jwks_pairs; a login may have to wait for each in turn */
 

@@ -1,5 +1,6 @@
 /* jwt_config: whose tokens are taken. */
 #include "vault/auth/jwt.h"
+#include "vault/auth/jwt_directory.h"
 #include "vault/auth/params.h"
 #include "vault/core/ident.h"
 
@@ -22,7 +23,7 @@ static const struct field config_fields[] = {
     {"bound_issuer", F_STR, NULL, "What iss must be; empty: anything"},
     {"jwt_supported_algs", F_LIST, NULL, "Algorithms taken; empty: as the keys are"},
     {"default_role", F_LOWER, NULL, "The role of logins that name none"},
-    {"provider_config", F_MAP, NULL, "Kept and shown"},
+    {"provider_config", F_MAP, NULL, "Fetches groups, with provider=azure or provider=gsuite"},
     {"namespace_in_state", F_BOOL, "true", "Kept and shown"},
     {NULL, F_END, NULL, NULL}};
 
@@ -98,21 +99,23 @@ bool jwt_is_form_post(const struct json *config)
     return slice_eq_str(json_get_str(config, "oidc_response_mode"), "form_post");
 }
 
-/* Vault asks Microsoft Graph only with fetch_groups, or if the token has too many groups to list
- * them. Such a token lacks the role's groups_claim, so its login fails here. */
-static bool is_plain_azure(const struct json *special)
+/* Earlier releases accepted anything without a client secret, so that stays unless it fetches. */
+static int check_provider(struct request *rq, const struct json *settings)
 {
-    const bool fetches_none = !json_get_bool(special, "fetch_groups", true);
+    struct err e = {0};
 
-    return slice_eq_str(json_get_str(special, "provider"), "azure") &&
-           special->n == 1U + fetches_none;
+    if (jwt_directory_check(rq->arena, settings, &e) == 0)
+        return 0;
+    if (req_str(rq, "oidc_client_secret").n || jwt_directory_is_asked_for(settings))
+        return req_fail(rq, 400, "invalid provider_config: %s", e.msg);
+    req_warn(rq, "invalid provider_config: %s", e.msg);
+    return 0;
 }
 
 /* Without a secret there is no login in a browser, and earlier releases accepted anything here. */
 static int check_browser(struct request *rq, const struct json *config)
 {
     const struct slice mode = json_get_str(config, "oidc_response_mode");
-    const struct json *special = json_get(config, "provider_config");
 
     if (!req_str(rq, "oidc_client_secret").n)
         return 0;
@@ -125,10 +128,6 @@ static int check_browser(struct request *rq, const struct json *config)
             return req_fail(rq, 400, "invalid response_type: expected code or id_token");
     if (jwt_is_implicit(config) && !jwt_is_form_post(config))
         return req_fail(rq, 400, "'id_token' response type requires 'form_post' response mode");
-    if (special && special->n && !is_plain_azure(special))
-        return req_fail(rq, 400,
-                        "provider_config supports only provider=azure: groups come from the ID "
-                        "token and the UserInfo alone");
     return 0;
 }
 
@@ -207,7 +206,7 @@ static int store_config(struct request *rq, bool verify)
     json_remove(config, SLICE_LIT("oidc_client_secret"));
     json_each (pem, json_get(config, "jwt_validation_pubkeys"))
         pem->text = slice_trim(pem->text, " \t\r\n");
-    r = check_browser(rq, config);
+    r = check_browser(rq, config) ?: check_provider(rq, json_get(config, "provider_config"));
     if (r == 0 && verify)
         r = try_source(rq, config);
     if (r == 0)
@@ -238,6 +237,7 @@ static int read_config(struct request *rq)
     out_strs(rq, "unsupported_critical_cert_extensions", NULL, 0);
     json_each (m, config)
         json_set(out(rq), m->key, json_clone(rq->arena, m));
+    json_remove(json_get(out(rq), "provider_config"), SLICE_LIT(JWT_DIRECTORY_SECRET));
     return 0;
 }
 

@@ -124,20 +124,30 @@ int jwt_fetch_keys(struct request *rq, const struct json *config, const struct j
 }
 
 /*
- * The set that is kept: {"fetched": seconds, "source": [...], "set": {...}}. Written in a
- * transaction of its own, as a login that fails must not forget when it asked.
+ * The set that is kept: {"fetched": seconds, "next": seconds, "source": [...], "set": {...}}.
+ * Written in a transaction of its own, as a login that fails must not forget when it asked.
  */
 
 struct keep {
-    struct slice prefix, text;
+    struct slice prefix;
+    const struct json *record;
+    bool failed;
 };
 
+/* An unknown key is asked for from "next" on, which is the state of a token bucket. */
 static int put_kept(struct request *rq, void *ctx)
 {
     const struct keep *k = ctx;
+    const int64_t now_s = (int64_t)(rq->now_ns / NS_PER_S), latest_s = now_s + JWT_FETCH_PAUSE_S;
+    const int64_t full_s = now_s - (int64_t)(JWT_FETCH_BURST - 1) * JWT_FETCH_EVERY_S;
     struct view v = view_sub_slice(&rq->root, k->prefix);
+    struct json *old = NULL, *record = json_clone(rq->arena, k->record);
+    const int r = view_get_json(&v, slice_str("jwks"), &old);
+    const int64_t next_s = MAX(json_get_i64(old, "next", 0), full_s) + JWT_FETCH_EVERY_S;
 
-    return view_put(&v, slice_str("jwks"), k->text);
+    json_set_cstr(record, "next",
+                  json_i64(rq->arena, k->failed ? latest_s : MIN(next_s, latest_s)));
+    return r < 0 && r != -ENOENT ? r : view_put_json(&v, slice_str("jwks"), record);
 }
 
 /* The configuration may be replaced while a set is fetched, so a set says where it is from. */
@@ -153,15 +163,15 @@ static struct json *source_of(struct arena *a, const struct json *config)
     return source;
 }
 
-static int keep(struct request *rq, const struct json *config, const struct json *set)
+static int keep(struct request *rq, const struct json *config, const struct json *set, bool failed)
 {
     struct json *o = json_obj(rq->arena);
 
     json_set_cstr(o, "fetched", json_i64(rq->arena, (int64_t)(rq->now_ns / NS_PER_S)));
     json_set_cstr(o, "source", source_of(rq->arena, config));
     json_set_cstr(o, "set", set ? json_clone(rq->arena, set) : json_obj(rq->arena));
-    struct keep k = {rq->view.prefix, json_text(rq->arena, o)};
-    return k.text.p ? vault_internal(rq->vault, put_kept, &k) : -ENOMEM;
+    struct keep k = {rq->view.prefix, o, failed};
+    return arena_failed(rq->arena) ? -ENOMEM : vault_internal(rq->vault, put_kept, &k);
 }
 
 /* With the old keys the issuer's absence is felt late, not at once. */
@@ -177,7 +187,7 @@ static int refresh(struct request *rq, const struct json *config, const struct j
     if (r < 0)
         log_warn("jwt", "keys cannot be fetched", LOG_STR("error", e.msg));
     *ret = r < 0 ? old : set;
-    return keep(rq, config, *ret);
+    return keep(rq, config, *ret, r < 0 || e.msg[0]);
 }
 
 static int kept(struct request *rq, const struct json *config, const struct json **ret_set,
@@ -199,6 +209,14 @@ static int kept(struct request *rq, const struct json *config, const struct json
     return 0;
 }
 
+static bool may_fetch(struct request *rq)
+{
+    const struct json *record = NULL;
+
+    return memo_get_json(&rq->view, slice_str("jwks"), &record) == 0 &&
+           json_get_i64(record, "next", 0) <= (int64_t)(rq->now_ns / NS_PER_S);
+}
+
 static int check_fetched(struct request *rq, const struct json *config, const struct jwt *t)
 {
     const struct json *set;
@@ -207,15 +225,11 @@ static int check_fetched(struct request *rq, const struct json *config, const st
 
     if (r < 0)
         return r;
-    if (age >= JWT_KEYS_AGE_S) {
-        r = refresh(rq, config, set, &set);
-        age = 0;
-        if (r < 0)
-            return r;
-    }
+    if (age >= JWT_KEYS_AGE_S)
+        return refresh(rq, config, set, &set) ?: jwt_verify_set(t, set);
     r = jwt_verify_set(t, set);
     /* A key we have not seen; a token that does not say which may be of one too. */
-    if ((r == -ENOENT || (r == -EBADMSG && !t->kid.n)) && age >= JWT_FETCH_PAUSE_S) {
+    if ((r == -ENOENT || (r == -EBADMSG && !t->kid.n)) && may_fetch(rq)) {
         r = refresh(rq, config, set, &set);
         if (r == 0)
             r = jwt_verify_set(t, set);

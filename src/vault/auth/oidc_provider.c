@@ -5,6 +5,7 @@
 #include "base/percent.h"
 #include "base/utf8.h"
 #include "vault/auth/jwt.h"
+#include "vault/auth/jwt_directory.h"
 #include "vault/core/fetch.h"
 #include "vault/core/go_text.h"
 #include "vault/identity/oidc/oauth.h"
@@ -147,8 +148,7 @@ static const char *check_claims(const struct oidc_login *l, const struct json *c
     return NULL;
 }
 
-int oidc_provider_verify(const struct oidc_login *l, struct slice id_token,
-                         struct json **ret_claims)
+static int verify(const struct oidc_login *l, struct slice id_token, struct json **ret_claims)
 {
     struct jwt token;
     const int r = jwt_check_token(l->rq, l->config, l->role, id_token, &token);
@@ -160,6 +160,13 @@ int oidc_provider_verify(const struct oidc_login *l, struct slice id_token,
         return req_fail(l->rq, 400, "Token verification failed. The ID token is refused: %s.", why);
     *ret_claims = json_clone(l->rq->arena, token.claims);
     return *ret_claims ? 0 : -ENOMEM;
+}
+
+int oidc_provider_verify(const struct oidc_login *l, struct slice id_token,
+                         struct json **ret_claims)
+{
+    return verify(l, id_token, ret_claims)
+               ?: jwt_directory_fetch(l->rq, l->config, l->role, SLICE_EMPTY, *ret_claims);
 }
 
 /*
@@ -297,7 +304,9 @@ int oidc_provider_exchange(const struct oidc_login *l, struct slice code, struct
 
     if (r == 0 && !json_get_str(tokens, "id_token").n)
         return fail_upstream(l, "its token_endpoint has given no id_token");
-    r = r ?: oidc_provider_verify(l, json_get_str(tokens, "id_token"), ret_claims);
+    r = r ?: verify(l, json_get_str(tokens, "id_token"), ret_claims);
     r = r ?: check_access_token(l->rq, tokens);
-    return r ?: add_user_info(l, json_get_str(tokens, "access_token"), *ret_claims);
+    const struct slice access_token = json_get_str(tokens, "access_token");
+    r = r ?: add_user_info(l, access_token, *ret_claims);
+    return r ?: jwt_directory_fetch(l->rq, l->config, l->role, access_token, *ret_claims);
 }

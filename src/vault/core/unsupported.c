@@ -19,7 +19,6 @@ static const struct parameter cert[] = {
 static const struct parameter jwt[] = {
     {"num_uses", "use token_num_uses"},
     {"unsupported_critical_cert_extensions", "an issuer's certificate must verify as it is"},
-    {"distributed_claim_access_token", "claims are taken from the token alone"},
     {NULL},
 };
 

@@ -105,7 +105,6 @@ DIFFERENCES = {
     "vault fields of jwt": [
         *logins("role/{name}"),
         D(UNSET, ["role/{name}"], [*UNSET_LISTS, "read.data.*: {} instead of null"]),
-        lacks("Distributed claims are missing.", "distributed_claim_access_token of *"),
         unsupported("role/{name} num_uses", "config unsupported_critical_cert_extensions"),
         null_is_default("* namespace_in_state", "* bound_claims_type"),
         kept("role/{name} bound_claims_type: then absent"),
