@@ -113,7 +113,7 @@ def test_ldap():
 
     configs = []
     compare("openldap", scenario)
-    assert configs[1].items() <= configs[0].items()  # Vault also shows the settings of logins, which its engine ignores.
+    assert configs[1] == {key: configs[0][key] for key in configs[1]}  # Vault also shows the settings of logins, which its engine ignores.
 
 
 @pytest.fixture(scope="module")

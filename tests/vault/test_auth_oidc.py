@@ -156,7 +156,7 @@ def map_groups(mount, *names):
 
 
 def test_a_token_may_have_ten_thousand_groups(mount):
-    groups = [f"{n:036}" for n in range(10000)]
+    groups = [f"{n:035}" for n in range(10000)]  # With the blank after its comma, each is as long as a UUID.
     map_groups(mount, groups[-1])
     assert mount.login(groups=groups).auth["identity_policies"] == groups[-1:]
     assert "longer than" in mount.login(400, groups=groups + groups[:500]).text

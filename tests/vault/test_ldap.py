@@ -120,7 +120,7 @@ def test_a_password_is_rotated_after_its_period(c, slapd):
 @pytest.mark.parametrize("event", ["lost response", "crash", "failover"])
 def test_a_password_that_the_directory_has_got_is_not_lost(request, slapd, event):
     join = request.getfixturevalue("join") if event == "failover" else None
-    first, second = (join(), join()) if join else [request.getfixturevalue("fresh")] * 2
+    first, second = (join(block={"lock_timeout": "5s"}), join()) if join else [request.getfixturevalue("fresh")] * 2
     with interrupting(slapd, SET_PASSWORD, (lambda: None) if event == "lost response" else first.process.kill) as url:
         c = mount(first, slapd, url=url)
         with contextlib.suppress(ConnectionError):

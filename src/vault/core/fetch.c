@@ -91,6 +91,9 @@ int fetch_run(struct request *rq, const struct fetch *f, long *ret_status, struc
     if (http_transfer_result(t)->failure == HTTP_FAILURE_TIMEOUT)
         outside_silent(rq, origin);
     *ret_status = http_transfer_result(t)->status;
+    /* Kubernetes ends an HTTP/2 connection with a 401, whose body libcurl may then lose. */
+    if (*ret_status == 401 && http_transfer_result(t)->failure == HTTP_FAILURE_INTERRUPTED)
+        r = 0;
     if (r == 0 && f->link) {
         const struct slice link = http_transfer_header(t, "Link", 0);
         *f->link = link.p ? slice_str(arena_dup(rq->arena, link.p, link.n) ?: "") : SLICE_EMPTY;

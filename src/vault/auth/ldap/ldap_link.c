@@ -480,6 +480,8 @@ int ldap_link_set_password(struct ldap_link *l, struct slice old, struct slice p
     struct slice dn = bind_name(l);
     int r = is_ad(l) && !is_dn(dn) ? ldap_link_find_self(l, &dn) : 0;
 
+    if (!db_still_leads(l->rq))
+        return err_say(&l->dial.error, ERR_UNAVAILABLE, "this node is no longer active");
     r = r ?: result_of_change(l, send_password(l, dn, old, password), "set the password");
     if (r == 0)
         return ldap_link_bind(l, bind_name(l), password) == 0 ? 0 : ERR_UNAVAILABLE;

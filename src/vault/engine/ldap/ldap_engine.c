@@ -74,6 +74,8 @@ static int read_config(struct request *rq)
 
     if (r == 0)
         out_cstr(rq, "credential_type", "password");
+    if (r == 0 && !json_get_str(out(rq), "password_policy").n)
+        json_remove(out(rq), SLICE_LIT("password_policy"));
     return r;
 }
 

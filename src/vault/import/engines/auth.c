@@ -2,6 +2,7 @@
 #include "vault/auth/cert.h"
 #include "vault/auth/github.h"
 #include "vault/auth/jwt.h"
+#include "vault/auth/jwt_directory.h"
 #include "vault/core/go_text.h"
 #include "vault/import/engines/auth_members.h"
 #include "vault/import/engines/engines.h"
@@ -152,14 +153,12 @@ const struct member jwt_role_members[] = {
     {NULL},
 };
 
-/* provider_config may hold credentials, which Vault hides from a read and we would show. */
+/* A provider_config that is not understood may hold credentials, which a read would show. */
 static int drop_provider(struct import_record *record, struct json *config)
 {
-    const bool is_set = !member_is_empty(json_get(config, "provider_config"));
-
-    json_remove(config, SLICE_LIT("provider_config"));
-    if (!is_set)
+    if (jwt_directory_check(record->rq->arena, json_get(config, "provider_config"), NULL) == 0)
         return 0;
+    json_remove(config, SLICE_LIT("provider_config"));
     return MIN(
         import_omit(record->mount, "config: provider_config is left out, and the rest is kept"), 0);
 }
