@@ -146,13 +146,21 @@ def test_an_account_has_one_borrower_at_a_time(c, slapd):
     assert "not available" in c.must(c.write("ldap/library/team/check-in"), 502).text
     c.must(borrow(), 400)
     slapd.start()
-    c.must(c.write("ldap/library/team/check-in"))
+    c.must(c.write("ldap/library/team/check-in", headers={"X-Vault-Wrap-TTL": "1m"}))
     second = c.must(borrow())
     c.must(c.write("sys/leases/renew", lease_id=first.json["lease_id"]), 400)
     c.must(c.write("sys/leases/revoke", lease_id=first.json["lease_id"]))
     assert slapd.accepts(ANN, second.data["password"]) and not slapd.accepts(ANN, first.data["password"])
     c.must(c.delete("sys/mounts/ldap"))
     assert not slapd.accepts(ANN, second.data["password"])
+
+
+def test_a_lease_keeps_to_max_ttl(c):
+    c.must(c.write("ldap/role/app", DYNAMIC_ROLE, default_ttl="9h"))
+    c.must(c.write("ldap/library/team", service_account_names="ann", ttl=0, max_ttl="2h"))
+    for made in c.read("ldap/creds/app"), c.write("ldap/library/team/check-out", ttl="9h"):
+        renewed = c.write("sys/leases/renew", lease_id=made.json["lease_id"], increment="9h")
+        assert 7000 < renewed.json["lease_duration"] <= made.json["lease_duration"] == 7200
 
 
 def test_a_failed_creation_removes_only_its_own_entry(c, slapd):

@@ -70,6 +70,11 @@ static const struct way {
     {"auth/at-kubernetes0/role/:name"},
     /* tests/vault/test_database.py, with a database. */
     {"at-database0/roles/:name"},
+    /* tests/vault/test_ldap.py */
+    {"at-ldap0/role/*name"},
+    {"at-ldap0/library/:name"},
+    /* tests/peers/test_peer_vault_engines.py */
+    {"at-kubernetes0/roles/:name"},
     /* tests/vault/test_acme.py */
     {"at-pki0/config/acme"},
     /* engine/ssh/test_ssh_decide.c */

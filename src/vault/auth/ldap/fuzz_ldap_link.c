@@ -7,14 +7,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void converse(struct request *rq)
 {
-    cleanup_ldap_link struct ldap_link link = {rq, json_obj(rq->arena), {rq->vault, .fd = -1}};
+    struct json *config = json_obj(rq->arena);
+    cleanup_ldap_link struct ldap_link link = {rq, config, {rq->vault, .fd = -1}};
     const struct slice name = SLICE_LIT("cn=a");
     const struct ldap_search search = {name, SLICE_LIT("(a=b)"), LDAP_SCOPE_SUBTREE, "uid", 1};
     struct json *entries = NULL;
 
+    json_set_cstr(config, "binddn", json_str(rq->arena, name));
     if (ldap_link_open(&link, SLICE_LIT("ldap://a")) == 0 &&
         ldap_link_bind(&link, name, name) == 0 && ldap_link_search(&link, &search, &entries) == 0)
-        (void)ldap_link_set_password(&link, name, name, name);
+        (void)ldap_link_set_password(&link, name, name);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

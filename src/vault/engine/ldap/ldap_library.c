@@ -2,6 +2,7 @@
 #include "vault/core/ident.h"
 #include "vault/core/token_data.h"
 #include "vault/core/vault.h"
+#include "vault/engine/database.h"
 #include "vault/engine/ldap/ldap_account.h"
 
 #define NAMES        "service_account_names"
@@ -178,8 +179,13 @@ static int check_out(struct request *rq)
     return r ?: req_fail(rq, 400, "No service accounts available for check-out.");
 }
 
+/* A wrapped response no longer has the names, so each account that is due is rotated then. */
 static int rotate_returned(struct request *rq)
 {
+    struct json *set = NULL;
+
+    if (rq->resp.wrap)
+        return db_load(rq, set_key(rq), &set) ?: rotate_each(rq, json_get(set, NAMES));
     return rotate_each(rq, json_get(rq->resp.data, "check_ins"));
 }
 

@@ -155,6 +155,16 @@ static void the_keys_of_an_issuer_are_not_fetched(void **state)
     expect("GET", "role/browser", NULL, 200, NULL);
 }
 
+static void a_known_provider_is_kept(void **state)
+{
+    begin("auth/m/", "oidc");
+    put("config",
+        "{'oidc_discovery_url':'http://"
+        "127.0.0.1:1','provider_config':{'gsuite_service_account':'SECRET','provider':'gsuite'}}");
+    import_omitting(NULL, 0);
+    expect("GET", "config", NULL, 200, "'provider_config':{'provider':'gsuite'}");
+}
+
 static void github_is_not_asked_for_the_organization(void **state)
 {
     begin("auth/m/", "github");
@@ -185,6 +195,7 @@ int main(void)
         cmocka_unit_test_teardown(serial_numbers_stay_revoked_for_every_issuer, end),
         cmocka_unit_test_teardown(a_list_that_cannot_be_read_ends_the_import, end),
         cmocka_unit_test_teardown(the_keys_of_an_issuer_are_not_fetched, end),
+        cmocka_unit_test_teardown(a_known_provider_is_kept, end),
         cmocka_unit_test_teardown(github_is_not_asked_for_the_organization, end),
         cmocka_unit_test_teardown(app_ids_are_imported_and_never_listed, end),
     };
