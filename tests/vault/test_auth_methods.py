@@ -152,7 +152,10 @@ def test_github_maps_are_listed_and_deleted(root, github):
     _, _, path = github
     assert root.list(f"{path}/map/teams").status == 404
     root.must(root.write(f"{path}/map/teams/Ops", value="ops"))
-    assert root.read(f"{path}/map/teams/ops").data == {"key": "ops", "value": "ops"}
+    assert root.read(f"{path}/map/teams/ops").data == {"key": "Ops", "value": "ops"}
+    root.must(root.write(f"{path}/map/users/Bot"))
+    assert root.read(f"{path}/map/users/bot").data == {"key": "Bot"}
+    root.must(root.delete(f"{path}/map/users/bot"))
     assert root.list(f"{path}/map/teams").data == {"keys": ["ops"]}
     root.must(root.delete(f"{path}/map/teams/ops"), 204)
     assert root.must(root.read(f"{path}/map/teams/ops"), 200).data is None

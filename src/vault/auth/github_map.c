@@ -32,8 +32,11 @@ static int read_entry(struct request *rq)
     }
     if (r < 0)
         return r;
-    out_str(rq, "key", req_str(rq, "key"));
-    out_str(rq, "value", json_get_str(entry, "value"));
+    /* Terraform compares the name with the one that it wrote, and takes an empty value for a
+     * policy. */
+    out_str(rq, "key", json_get(entry, "key") ? json_get_str(entry, "key") : req_str(rq, "key"));
+    if (json_get(entry, "value"))
+        out_str(rq, "value", json_get_str(entry, "value"));
     return 0;
 }
 
@@ -44,7 +47,11 @@ static int write_entry(struct request *rq)
 
     if (!map)
         return REQ_FAILED;
-    json_set_cstr(entry, "value", json_str(rq->arena, req_str(rq, "value")));
+    const uint8_t *slash = memrchr(rq->path.p, '/', rq->path.n); /* The field is in lower case. */
+    json_set_cstr(entry, "key",
+                  json_str(rq->arena, slice_skip(rq->path, (size_t)(slash + 1 - rq->path.p))));
+    if (req_given(rq, "value"))
+        json_set_cstr(entry, "value", json_str(rq->arena, req_str(rq, "value")));
     return view_put_json(&rq->view, key_of(rq, map, req_str(rq, "key")), entry);
 }
 
