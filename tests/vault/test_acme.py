@@ -61,6 +61,18 @@ def test_a_certificate_has_the_proven_names_and_nothing_else_of_the_csr(shared, 
     assert problem(shared.post(order["finalize"], {"csr": csr(["a.example.test", "b.example.test"])})) == (403, "orderNotReady")
 
 
+def test_only_a_name_without_a_dot_is_looked_for_in_the_search_domains(new_vault, hosts):
+    server = new_vault(env={"LOCALDOMAIN": "corp.test"}).start().init_and_unseal()
+    enable(server, "pki", hosts)
+    account = Account(server, "pki", "acme").register()
+    hosts.aliases["wiki"] = "missing.test"
+    account.ready(hosts, "wiki", by="http-01")
+    short, dotted = (first_challenge(account, host, "dns-01") for host in ("wiki", "bank.test"))
+    for challenge in short, dotted:
+        hosts.meet({**challenge, "host": challenge["host"] + ".corp.test"})
+    assert [account.attempt(challenge) for challenge in (short, dotted)] == ["valid", "incorrectResponse"]
+
+
 @pytest.mark.slow
 def test_a_record_that_comes_late_is_found_by_the_next_attempt(shared, hosts):
     challenge = first_challenge(shared, "late.example.test", "dns-01")

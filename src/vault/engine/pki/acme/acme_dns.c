@@ -62,6 +62,15 @@ static bool is_ending(const void *outside)
     return outside_ending(outside);
 }
 
+/* Only a host of one label is looked for in the search domains. Otherwise, whoever has
+ * bank.com.corp.example could prove bank.com. A TXT record's name begins with _acme-challenge. */
+static bool is_short(struct slice name, enum dns_type type)
+{
+    if (type == DNS_TXT)
+        (void)take_until(&name, ".");
+    return !memchr(name.p, '.', name.n);
+}
+
 int acme_dns_query(const struct acme_resolver *r, struct slice name, enum dns_type type,
                    struct dns_records *ret, struct acme_problem *p)
 {
@@ -69,6 +78,7 @@ int acme_dns_query(const struct acme_resolver *r, struct slice name, enum dns_ty
     cleanup_free char *server = r->server.n ? xasprintf("%.*s", SLICE_ARG(r->server)) : NULL;
     const struct dns_query query = {.name = text,
                                     .type = type,
+                                    .search = is_short(name, type),
                                     .server = server,
                                     .resend_ms = RESEND_MS,
                                     .deadline_ns = r->deadline_ns,

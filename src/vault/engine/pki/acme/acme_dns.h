@@ -2,7 +2,7 @@
  * acme_dns: the name lookups of validations.
  *
  * getaddrinfo(3) can neither be given a name server nor be interrupted, and strangers must not use
- * up the threads of io/lookup.h. Names are absolute, so no search domain applies.
+ * up the threads of io/lookup.h. Search domains apply only to hosts without a dot.
  *
  * A validation connects to the very address that it has resolved and checked.
  */
