@@ -388,7 +388,9 @@ def test_an_application_signs_its_users_in_at_vaults_provider(vault, root, ui):
         def returned():
             return dict(urllib.parse.parse_qsl(ui.shows("the application").address.partition("?")[2]))
 
-        authorize(prompt="none").shows("You are not signed in")
+        authorize(prompt="none", redirect_uri=f"{app.url}/other").shows("redirect_uri is not allowed")
+        authorize(prompt="none")
+        assert (returned()["error"], returned()["state"]) == ("login_required", "a b")
         authorize().choose("Method", "token").type("Token", provider.token).key("Enter")
         query = returned()
         assert (query["own"], query["state"]) == ("1", "a b")
@@ -402,6 +404,11 @@ def test_an_application_signs_its_users_in_at_vaults_provider(vault, root, ui):
         authorize(redirect_uri=f"{app.url}/other").shows("redirect_uri is not allowed")
         authorize(client_id="none", scope="other").shows("not found")
         assert not [path for path in app.requests if "favicon" not in path]
+        authorize(prompt="none")
+        assert "code" in returned()
+        root.must(root.write("auth/token/revoke", token=provider.token))
+        authorize(prompt="none")
+        assert returned()["error"] == "login_required"
 
 
 def test_unsealing_shows_the_shares_of_all_holders_and_a_server_that_is_away_is_named(new_vault, ui):

@@ -1,6 +1,6 @@
 // The authorization endpoint of vault's own OIDC provider (OpenID Connect Core, section 3.1.2). The API judges the request, and this
 // page signs the user in and sends the browser back to the client.
-import {call, hasStatus} from './api.js';
+import {call, hasStatus, send} from './api.js';
 import {notice} from './dom.js';
 import {loginAddress} from './login.js';
 import {session} from './session.js';
@@ -16,15 +16,26 @@ function backToClient(query, result) {
   return {title: 'Signing in', narrow: true, body: [notice('', `You are sent back to ${target.host || target.protocol}.`)]};
 }
 
+/** Unlike call, it opens no dialog if the login has ended. @param {string} path @param {URLSearchParams} query */
+async function authorizeSilently(path, query) {
+  const token = session()?.token;
+  try {
+    if (token) return await send('GET', path, {query, token});
+  } catch (error) {
+    if (!hasStatus(error, 403)) throw error;
+  }
+  return send('GET', `${path}/signed-out`, {query});
+}
+
 /** @param {import('./router.js').Visit} visit */
 export async function authorizePage({args, query}) {
   const prompt = query.get('prompt')?.split(' ') ?? [];
   const again = () => loginAddress(`${location.pathname}?${query}`);
   query.delete('prompt');
-  if (prompt.includes('none') && !session()) throw new Error('You are not signed in, and the application does not allow asking you to.');
-  if (prompt.includes('login') || !session()) return again();
+  if (!prompt.includes('none') && (prompt.includes('login') || !session())) return again();
   try {
-    return backToClient(query, {code: (await call('GET', `identity/oidc/provider/${args.name}/authorize`, {query})).code});
+    const path = `identity/oidc/provider/${args.name}/authorize`;
+    return backToClient(query, {code: (await (prompt.includes('none') ? authorizeSilently(path, query) : call('GET', path, {query}))).code});
   } catch (error) {
     const body = hasStatus(error, 400) ? error.body : null;
     if (body?.error === 'max_age_violation') return prompt.includes('none') ? backToClient(query, {error: 'login_required'}) : again();

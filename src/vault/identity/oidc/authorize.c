@@ -138,6 +138,17 @@ static int authorize(struct request *rq)
     return r == OIDC_REFUSED ? 0 : r;
 }
 
+/* With prompt=none, a user who is not signed in goes back to the client (section 3.1.2.6). The page
+ * has no token then, and must still learn whether the redirect URI is the client's. */
+static int refuse_signed_out(struct request *rq)
+{
+    struct authorization z = {0};
+    int r = find_client(rq, &z) ?: find_provider(rq, &z);
+
+    r = r ?: refuse(rq, "login_required", "the user is not signed in");
+    return r == OIDC_REFUSED ? 0 : r;
+}
+
 static const struct field fields[] = {
     {"client_id", F_STR, NULL, "The id of the client"},
     {"redirect_uri", F_STR, NULL, "Where the browser goes next; one of the client's redirect_uris"},
@@ -154,5 +165,7 @@ static const struct field fields[] = {
 const struct route oidc_authorize_routes[] = {
     {"oidc/provider/:name/authorize", .read = authorize, .write = authorize, .fields = fields,
      .help = "Gives a client an authorization code for the caller's entity"},
+    {"oidc/provider/:name/authorize/signed-out", .read = refuse_signed_out, .fields = fields,
+     .anon = true, .help = "The error that a client gets for prompt=none if nobody is signed in"},
     {NULL},
 };
