@@ -2,6 +2,7 @@
 #include "vault/auth/approle.h"
 #include "vault/auth/params.h"
 #include "vault/core/ident.h"
+#include "vault/core/mount.h"
 
 static struct slice name_of(struct request *rq)
 {
@@ -111,6 +112,9 @@ static int write_role(struct request *rq)
     }
     if (r == 0)
         r = take(rq, role);
+    if (r == 0 && json_get_i64(role, "token_max_ttl", 0) > mount_max_ttl(rq, rq->mount))
+        req_warn(rq, "token_max_ttl is greater than the backend mount's maximum TTL value; issued "
+                     "tokens' max TTL value will be truncated");
     return r == 0 ? approle_save(rq, name_of(rq), role) : r;
 }
 

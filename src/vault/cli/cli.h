@@ -69,7 +69,7 @@ extern const struct cli_command logical_commands[], kv_commands[], kv_version_co
     operator_commands[], init_commands[], rekey_commands[], root_commands[], status_commands[],
     plugin_commands[], transit_commands[], raft_commands[], monitor_commands[], misc_commands[],
     old_commands[], old_mount_commands[], import_commands[], migrate_commands[], export_commands[],
-    autopilot_commands[], ssh_commands[], pki_commands[];
+    autopilot_commands[], ssh_commands[], pki_commands[], debug_commands[], diagnose_commands[];
 extern const struct cli_command *const cli_families[]; /* NULL-terminated */
 
 /* The command whose words stand at the front of argv, the longest; *ret_words says how many. NULL:

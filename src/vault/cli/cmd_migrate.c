@@ -77,6 +77,13 @@ static int cmd_migrate(struct cli *cli, int argc, char **argv)
 
     if (!configs || configs[1])
         return cli_fail(cli, 1, "Must specify exactly one config path using -config");
+    if (cli->f.start && *cli->f.start)
+        return cli_fail(
+            cli, 1, "An interrupted migration has copied nothing. Run it again without -start.");
+    if (cli->f.reset) {
+        cli_say(cli, "Success! A migration leaves no lock, so there is nothing to reset.");
+        return 0;
+    }
     cleanup_free struct server_conf *both = xcalloc(2, sizeof *both);
     log_setup(LOG_WARN, LOG_KV, STDERR_FILENO);
     map_fault_install();
@@ -99,8 +106,11 @@ static int cmd_migrate(struct cli *cli, int argc, char **argv)
 static const struct opt rows[] = {
     OPT_LIST("config", F(configs), .arg = "FILE",
              .help = "File with the blocks storage_source and storage_destination"),
+    OPT_BOOL("reset", F(reset), .hidden = true, .help = "Do nothing, since there is no lock"),
+    OPT_STR("start", F(start), .hidden = true, .help = "Refused, since no copy is partial"),
     OPT_IGNORED("log-level", .arg = "LEVEL", .hidden = true),
-    OPT_IGNORED("max-parallel", .arg = "N", .hidden = true), OPT_END};
+    OPT_IGNORED("max-parallel", .arg = "N", .hidden = true),
+    OPT_END};
 
 const struct cli_command migrate_commands[] = {
     {"operator migrate", "-config=FILE", "Migrates Vault data between storage backends",

@@ -57,7 +57,6 @@ const struct cli_command misc_commands[] = {
      NULL, cmd_agent},
     {"proxy", "[options]", "Start a Vault proxy", NULL, 0, CLI_ARGS_ANY, CLI_COMMON | CLI_ALL_ARGS,
      NULL, cmd_agent},
-    MISSING("debug"),
     MISSING("namespace"),
     MISSING("events"),
     {0},

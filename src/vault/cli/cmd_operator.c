@@ -1,13 +1,11 @@
-/* operator: keys of the barrier, members, usage, diagnose. */
+/* operator: keys of the barrier, members, usage. */
 #include <time.h>
 
 #include "base/rfc3339.h"
 #include "vault/cli/api.h"
 #include "vault/cli/gotext.h"
 #include "vault/cli/output.h"
-#include "vault/cli/prompt.h"
 #include "vault/cli/table.h"
-#include "wire/config/hcl.h"
 
 static int cmd_step_down(struct cli *c, int argc, char **argv)
 {
@@ -136,61 +134,6 @@ static int cmd_usage(struct cli *c, int argc, char **argv)
     return output_secret(c, s);
 }
 
-/* A line of diagnose, and the worst so far: 0 good, 2 warning, 1 failure. */
-static void result(struct cli *c, int *worst, int level, const char *what)
-{
-    static const char *const marks[] = {"[ success ]", "[ failure ]", "[ warning ]"};
-
-    cli_say(c, "  %s %s", marks[level], what);
-    if (level == 1 || *worst == 0)
-        *worst = level;
-}
-
-static void check_config(struct cli *c, int *worst)
-{
-    struct slice text;
-    struct json *unused;
-    struct err e = {0};
-    const char *path = c->f.config;
-
-    if (!path || !*path)
-        return;
-    if (prompt_read(c, path, &text, &e) < 0 || hcl_parse(&c->a, text, &unused, &e) < 0)
-        result(c, worst, 1, cli_fmt(c, "Parse Configuration: %s: %s", path, e.msg));
-    else
-        result(c, worst, 0, cli_fmt(c, "Parse Configuration: %s", path));
-}
-
-static void check_server(struct cli *c, int *worst)
-{
-    struct api_answer a;
-    int r = api_call(c, &(struct api_call){"GET", "sys/seal-status", .aside = true}, &a);
-
-    if (r < 0) {
-        result(c, worst, 1, cli_fmt(c, "Reach %s: %s", api_address(c), c->error));
-        return;
-    }
-    result(c, worst, 0, cli_fmt(c, "Reach %s", api_address(c)));
-    if (strncmp(api_address(c), "http://", 7) == 0)
-        result(c, worst, 2, "TLS: the connection is not encrypted");
-    bool initialized = json_get_bool(a.json, "initialized", false);
-    result(c, worst, initialized ? 0 : 2, initialized ? "Initialized" : "Not initialized yet");
-    bool sealed = json_get_bool(a.json, "sealed", true);
-    result(c, worst, sealed ? 2 : 0, sealed ? "Sealed" : "Unsealed");
-    result(c, worst, 0,
-           cli_fmt(c, "Storage: %s", cli_str(c, json_get_str(a.json, "storage_type"))));
-}
-
-static int cmd_diagnose(struct cli *c, int argc, char **argv)
-{
-    int worst = 0;
-
-    cli_say(c, "Results:");
-    check_config(c, &worst);
-    check_server(c, &worst);
-    return worst;
-}
-
 static const struct opt group_rows[] = {OPT_END};
 static const struct opt http_rows[] = {CLI_HTTP_ROWS, OPT_END};
 static const struct opt output_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, OPT_END};
@@ -198,9 +141,6 @@ static const struct opt usage_rows[] = {
     CLI_HTTP_ROWS, CLI_FORMAT_ROWS,
     OPT_STR("start-time", F(start_time), .help = "First month, RFC 3339 or Unix time"),
     OPT_STR("end-time", F(end_time), .help = "Last month"), OPT_END};
-static const struct opt diagnose_rows[] = {
-    CLI_HTTP_ROWS, OPT_STR("config", F(config), .arg = "FILE", .help = "Server settings to check"),
-    OPT_END};
 
 const struct cli_command operator_commands[] = {
     {"operator", NULL, "Perform operator-specific tasks", NULL, 0, 0, 0, group_rows, NULL},
@@ -214,7 +154,5 @@ const struct cli_command operator_commands[] = {
      output_rows, cmd_members},
     {"operator usage", "[options]", "Lists historical client counts", NULL, 0, 0, 0, usage_rows,
      cmd_usage},
-    {"operator diagnose", "[options]", "Checks the settings and the server, and says what is wrong",
-     "  Exit codes: 0 good, 1 a failure, 2 warnings.\n", 0, 0, 0, diagnose_rows, cmd_diagnose},
     {0},
 };

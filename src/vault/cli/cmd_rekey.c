@@ -325,6 +325,8 @@ const struct cli_command rekey_commands[] = {
      "      $ vault operator rekey -init -key-shares=15 -key-threshold=9\n"
      "      $ vault operator rekey    # each holder; asks for the key\n",
      0, 1, 0, rows, cmd_rekey},
+    {"operator rotate-keys", "[options] [KEY]", "OpenBao's name for rekey", NULL, 0, 1, 0, rows,
+     cmd_rekey},
     {"rekey", "[options] [KEY]", "Generates new unseal keys", NULL, 0, 1, CLI_OLD, rows, cmd_rekey},
     {0},
 };

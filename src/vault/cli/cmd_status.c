@@ -101,7 +101,8 @@ static struct json *status_json(struct cli *c, const struct json *s, const struc
     return o;
 }
 
-/* A sealed member of a cluster cannot tell who leads, and says that it is sealed. */
+/* A sealed member of a cluster cannot tell who leads, and says that it is sealed. Ours tells on
+ * request how far its data goes, by which an operator chooses the node to recover. */
 static int ask_leader(struct cli *c, struct json **ret)
 {
     struct api_answer a;
@@ -109,7 +110,9 @@ static int ask_leader(struct cli *c, struct json **ret)
 
     *ret = a.json;
     if (r < 0 && strstr(c->error, "Vault is sealed")) {
-        *ret = json_obj(&c->a);
+        r = api_call(c, &(struct api_call){"GET", "sys/leader", "sealedok=true", .aside = true},
+                     &a);
+        *ret = r == 0 && json_get(a.json, "raft_applied_index") ? a.json : json_obj(&c->a);
         json_set_cstr(*ret, "ha_enabled", json_bool(&c->a, true));
         json_set_cstr(*ret, "active_time", json_cstr(&c->a, "0001-01-01T00:00:00Z"));
         return 0;

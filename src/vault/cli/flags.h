@@ -47,7 +47,7 @@ struct cli_flags {
     /* operator */
     int64_t key_shares, key_threshold, recovery_shares, recovery_threshold;
     char **pgp_keys, **recovery_pgp_keys, **nodes;
-    char *root_token_pgp_key, *pgp_key, *target, *otp, *decode, *config;
+    char *root_token_pgp_key, *pgp_key, *target, *otp, *decode, *start;
     bool backup, backup_delete, backup_retrieve, generate_otp, retrieve, delete_backup;
     bool recovery_token;
     char *start_time, *end_time;
@@ -68,8 +68,9 @@ struct cli_flags {
     char *issuer_name, *health_config, *return_indicator;
     bool subject_match, key_id_match, path_match, direct_sign, indirect_sign, use_names;
     bool default_disabled, list;
-    /* monitor */
-    char *log_level, *log_format;
+    /* monitor, debug */
+    char *log_level, *log_format, *duration, *interval, *metrics_interval, *output, **targets;
+    bool compress;
     /* audit verify, audit who */
     char *key, *by;
     /* operator import and export */

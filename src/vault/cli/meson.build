@@ -1,7 +1,7 @@
 # The vault command line. Everything but main() is a library, for the tests; bin/ makes the program.
 lib_vault_cli = static_library('vault_cli',
   'api.c', 'cli.c', 'cmd_audit.c', 'cmd_audit_verify.c', 'cmd_audit_who.c', 'cmd_autopilot.c',
-  'cmd_export.c', 'offline.c',
+  'cmd_debug.c', 'cmd_diagnose.c', 'cmd_export.c', 'offline.c',
   'cmd_import.c', 'cmd_init.c', 'cmd_kv.c', 'cmd_kv_metadata.c',
   'cmd_kv_versions.c', 'cmd_lease.c', 'cmd_logical.c', 'cmd_login.c', 'cmd_migrate.c', 'cmd_misc.c', 'cmd_monitor.c', 'cmd_mount.c',
   'cmd_old.c', 'cmd_old_mount.c', 'cmd_operator.c', 'cmd_plugin.c', 'cmd_policy.c', 'cmd_raft.c', 'cmd_rekey.c',

@@ -173,3 +173,17 @@ size_t listener_headers(const struct listener_conf *l, int status, struct http_h
         h[n++] = hsts;
     return n;
 }
+
+struct tls_files listener_tls_files(const struct listener_conf *l)
+{
+    return (struct tls_files){.cert = l->cert,
+                              .key = l->key,
+                              .trusted_ca = l->client_ca,
+                              .client_cert_required = l->tls_require_client_cert,
+                              .client_cert_asked =
+                                  !l->tls_require_client_cert && !l->tls_no_client_certs,
+                              .no_client_certs = l->tls_no_client_certs,
+                              .tls13_only = l->tls13_only,
+                              .tls12_only = l->tls12_only,
+                              .ciphers = l->ciphers};
+}

@@ -6,6 +6,7 @@
 #define VAULT_SERVER_LISTENER_H
 
 #include "io/server.h"
+#include "io/tls.h"
 #include "vault/core/request.h"
 #include "vault/server/conf.h"
 
@@ -18,6 +19,9 @@ int listener_client(const struct listener_conf *l, struct request *rq, struct pe
 int listener_check_sizes(const struct listener_conf *l, struct request *rq);
 /* Returns 0, or fails the parsed request with 405 if the listener has its path disabled. */
 int listener_check_path(const struct listener_conf *l, struct request *rq);
+
+/* What a listener's TLS context is made of. The strings are those of l. */
+struct tls_files listener_tls_files(const struct listener_conf *l);
 
 /* Whether a connection from that address may begin with a line of the PROXY protocol. */
 enum io_proxied listener_proxied(const struct listener_conf *l, const char *addr);

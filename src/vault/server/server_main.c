@@ -28,7 +28,9 @@
 #include "vault/server/front.h"
 #include "vault/engine/mysql/mysql_link.h"
 #include "vault/server/heap.h"
+#include "vault/server/listener.h"
 #include "vault/server/periodic.h"
+#include "vault/server/reload.h"
 #include "vault/server/server_main.h"
 #include "vault/server/registration.h"
 #include "vault/server/storage.h"
@@ -177,29 +179,10 @@ static void on_log_tick(uv_timer_t *t)
     log_file_rotate(d->log_file, clock_wall_ns(&clock_system));
 }
 
-static int read_files_and_variables(const struct daemon *d, struct server_conf *c, struct err *e)
+/* Runbooks send these signals to Vault for its metrics and stacks, so they must not end us. */
+static void on_dump(void *ctx, int number)
 {
-    int r = 0;
-
-    for (char **path = d->flags.config; r == 0 && path && *path; path++)
-        r = server_conf_read(c, *path, e);
-    return r < 0 ? r : server_conf_environment(c, e);
-}
-
-/* A key service that has lost the token may have lost the key too. A restart would then lose the
- * data, while a rekey with a new token saves it. */
-static void reload_seal(struct daemon *d)
-{
-    cleanup_free struct server_conf *c = xmalloc(sizeof *c);
-    struct err e = {0};
-
-    server_conf_init(c);
-    if (read_files_and_variables(d, c, &e) < 0 || seal_reload(d->vault->seal, &c->seal, &e) < 0)
-        log_error("seal", "the token of the seal was not reloaded, and the old one stays",
-                  LOG_STR("error", c->unserved ?: e.msg));
-    else
-        log_info("seal", "reloaded the token of the seal");
-    server_conf_deinit(c);
+    log_warn("core", "SIGUSR1 and SIGUSR2 dump nothing; vault debug captures metrics and threads");
 }
 
 /* A device that is stalled, or a commit that it waits for, must not stop the loop. */
@@ -239,8 +222,9 @@ static void on_reload(void *ctx, int number)
     publish_validity(d);
     aliases_update(d->io, &d->conf);
     log_file_reopen(d->log_file);
+    reload_log_level(d->flags.config, d->flags.log_level);
     if (d->conf.seal.type)
-        reload_seal(d);
+        reload_seal(d->flags.config, d->vault->seal);
     seal_wake_tpm(d->vault->seal);
     uv_timer_start(&d->reopen.timer, on_reopen, 0, REOPEN_MS);
 }
@@ -326,7 +310,7 @@ static int read_settings(struct daemon *d, struct err *e)
         return err_set(e, ERR_USAGE, "say where the settings are with -config=PATH, or use -dev");
     }
     if (r == 0)
-        r = read_files_and_variables(d, &d->conf, e);
+        r = reload_read(d->flags.config, &d->conf, e);
     if (r == 0)
         r = take_flags(d, e);
     if (r == 0 && d->flags.dev && server_conf_is_etcd(&d->conf))
@@ -505,16 +489,7 @@ static int name_node_in_headers(struct daemon *d, struct err *e)
 
 static int make_tls(const struct listener_conf *l, struct tls_context **ret, struct err *e)
 {
-    struct tls_files f = {.cert = l->cert,
-                          .key = l->key,
-                          .trusted_ca = l->client_ca,
-                          .client_cert_required = l->tls_require_client_cert,
-                          .client_cert_asked =
-                              !l->tls_require_client_cert && !l->tls_no_client_certs,
-                          .no_client_certs = l->tls_no_client_certs,
-                          .tls13_only = l->tls13_only,
-                          .tls12_only = l->tls12_only,
-                          .ciphers = l->ciphers};
+    const struct tls_files f = listener_tls_files(l);
 
     return l->tls_disable ? 0 : tls_server_context(&f, ret, e);
 }
@@ -566,6 +541,8 @@ static void print_settings(struct daemon *d)
     printf("%20s: %s\n", "Mlock",
            d->conf.disable_mlock ? "supported: true, enabled: false"
                                  : "supported: true, enabled: true");
+    if (d->flags.recovery)
+        printf("%20s: true\n", "Recovery Mode");
     printf("%20s: %s%s\n", "Storage", d->conf.storage_type,
            !d->storage.cluster                  ? ""
            : d->conf.etcd.ha_enabled || d->link ? " (HA available)"
@@ -618,6 +595,8 @@ static void catch_signals(struct daemon *d)
 {
     io_daemon_on_stop(&d->daemon, on_stop);
     io_daemon_on_signal(&d->daemon, SIGHUP, on_reload);
+    io_daemon_on_signal(&d->daemon, SIGUSR1, on_dump);
+    io_daemon_on_signal(&d->daemon, SIGUSR2, on_dump);
     d->periodic = periodic_start(d->vault, d->pool, &d->daemon.loop);
     chore_start(d, &d->audit, check_audit, AUDIT_HEALTH_MS);
     chore_start(d, &d->sweep, sweep, MEMO_SWEEP_MS);

@@ -7,6 +7,7 @@
 #include "vault/core/vault.h"
 #include "vault/raft/node.h"
 #include "vault/seal/seal.h"
+#include "vault/store/store_log.h"
 #include "vault/sys/tables.h"
 
 /* Vault measures these between its nodes, which these do not. */
@@ -113,13 +114,24 @@ static int health(struct request *rq)
     return 0;
 }
 
+/* A sealed node runs no Raft, but the number of its last batch orders the nodes as well. */
+static int sealed_index(struct request *rq)
+{
+    struct log_position at = {0};
+    const int r = store_txn_position(rq->root.txn, &at);
+
+    rq->resp.bare = true;
+    out_i64(rq, "raft_applied_index", (int64_t)at.index);
+    return r;
+}
+
 static int leader(struct request *rq)
 {
     const struct listener_conf *listeners = rq->vault->conf.listeners;
     struct cluster_status ha = ha_of(rq);
 
     if (ha.ha_enabled && vault_sealed(rq->vault))
-        return ERR_SEALED;
+        return req_bool(rq, "sealedok") && raft_node_of(rq->vault) ? sealed_index(rq) : ERR_SEALED;
     if (!ha.ha_enabled)
         ha = (struct cluster_status){0};
     if (listeners && rq->peer && listeners[rq->peer->listener].redact_addresses)
@@ -225,6 +237,8 @@ static int sanitized(struct request *rq)
     return 0;
 }
 
+static const struct field leader_fields[] = {
+    {"sealedok", F_BOOL, NULL, "A sealed Raft node tells how many batches it has applied"}, {NULL}};
 static const struct field health_fields[] = {
     {"standbyok", F_BOOL},  {"perfstandbyok", F_BOOL},  {"activecode", F_INT},
     {"standbycode", F_INT}, {"drsecondarycode", F_INT}, {"performancestandbycode", F_INT},
@@ -234,7 +248,8 @@ static const struct field health_fields[] = {
 const struct route status_routes[] = {
     {"health", .read = health, .fields = health_fields, .anon = true, .token_helps = true,
      .sealed_ok = true, .help = "Whether it is initialised and open, as a status code too"},
-    {"leader", .read = leader, .anon = true, .sealed_ok = true, .help = "Who leads"},
+    {"leader", .read = leader, .fields = leader_fields, .anon = true, .sealed_ok = true,
+     .help = "Who leads"},
     {"seal", .write = seal_vault, .sudo = true, .help = "Seals: forgets every key"},
     {"step-down", .write = step_down, .sudo = true, .help = "Gives up leadership"},
     {"ha-status", .read = ha_status, .help = "The nodes"},
