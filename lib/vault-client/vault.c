@@ -290,7 +290,7 @@ static int make(const struct vault_conf *c, unsigned retries, struct vault **ret
         .tls_server_name = or_null(c->server_name),
         .skip_verify = c->insecure,
         .follow = true,
-        .timeout_ms = TIMEOUT_MS,
+        .timeout_ms = c->timeout_ms ?: TIMEOUT_MS,
         .retries = retries,
         .gives_up = c->gives_up,
         .ctx = c->ctx,

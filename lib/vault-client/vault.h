@@ -14,6 +14,7 @@ struct vault_conf {
     const char *name_space, *user_agent;
     const char *ca_cert, *ca_path, *ca_bytes, *client_cert, *client_key, *server_name;
     bool insecure;
+    unsigned timeout_ms; /* Of each request. 0 stands for 30 s. */
     /* How to log in: token, app-role, userpass, github, kubernetes, jwt, cert, ldap, app-id,
      * aws; at mount if set. */
     const char *type, *mount;

@@ -1,9 +1,11 @@
 #include "consul-template/agent_conf.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "consul-template/conf_item.h"
 #include "consul-template/conf_value.h"
 #include "consul-template/proxy/conf_read.h"
+#include "wire/http/http.h"
 
 #define METHOD "auto_auth.method."
 #define SINK   "auto_auth.sink."
@@ -193,6 +195,22 @@ static int read_retries(struct reader *r, const struct json *v)
     return failure;
 }
 
+void agent_conf_set_log_format(const struct conf *c)
+{
+    const char *flag = c->log.format_flag,
+               *name = flag && *flag ? flag : getenv("VAULT_LOG_FORMAT");
+    const bool json = name && *name ? strcasecmp(name, "json") == 0 : c->log.json;
+
+    log_setup(log_get_level(), json ? LOG_JSON : LOG_CONSUL_TEMPLATE, STDERR_FILENO);
+}
+
+static int read_log_format(struct reader *r, const struct json *v)
+{
+    r->c->log.json = http_token_is(v->text, "json");
+    agent_conf_set_log_format(r->c);
+    return 0;
+}
+
 static int read_restart(struct reader *r, const struct json *v)
 {
     r->c->child_stays = slice_eq_str(v->text, "never");
@@ -250,7 +268,7 @@ static const struct setting {
     {"log_rotate_bytes", "log-rotate-bytes"},
     {"log_rotate_duration", "log-rotate-duration"},
     {"log_rotate_max_files", "log-rotate-max-files"},
-    {"log_format", .idle = "the log is plain text"},
+    {"log_format", .read = read_log_format},
     {"vault.address", "vault-addr"},
     {"vault.namespace", "vault-namespace"},
     {"vault.ca_cert", "vault-ssl-ca-cert"},
@@ -428,6 +446,33 @@ static int check_auto_auth(const struct conf *c, struct err *e)
     return 0;
 }
 
+/* Earlier releases ignored these variables, so a wrong one is only warned of. */
+static bool read_variable(struct conf *c, const char *name, enum conf_type type, void *at)
+{
+    const struct json v = {.kind = JSON_STR, .text = slice_str(getenv(name))};
+
+    if (!v.text.n || conf_store(c, type, at, &v, &(struct err){0}) == 0)
+        return v.text.n;
+    log_printf(LOG_WARN, "%s is not valid; it is ignored", name);
+    return false;
+}
+
+static void read_environment(struct conf *c, struct opt_set *set)
+{
+    const char *level = getenv("VAULT_LOG_LEVEL") ?: "";
+    uint64_t timeout_ns = 0;
+    int64_t retries = 0;
+
+    if (read_variable(c, "VAULT_CLIENT_TIMEOUT", CONF_DURATION, &timeout_ns))
+        c->vault_timeout_ms = (unsigned)MIN(timeout_ns / NS_PER_MS, (uint64_t)INT32_MAX);
+    if (read_variable(c, "VAULT_MAX_RETRIES", CONF_NUMBER, &retries))
+        c->vault_attempts = (uint64_t)MAX(retries, 0) + 1;
+    if (*level && log_level_parse(LOG_CONSUL_TEMPLATE, level, &(enum log_level){0}) < 0)
+        log_printf(LOG_WARN, "VAULT_LOG_LEVEL is not valid; it is ignored");
+    else if (*level && opt_source_of(set, "log-level") <= OPT_FROM_FILE)
+        opt_set_value(set, "log-level", level, OPT_FROM_ENV, NULL);
+}
+
 int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
 {
     int r = check_auto_auth(c, e);
@@ -445,5 +490,6 @@ int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
     if (strcmp(c->auth_method, "token_file") == 0)
         *c->auth_method = 0; /* no login: the token is given */
     c->template_fatal = c->lookup_fatal;
+    read_environment(c, set);
     return conf_finish(c, set, e) ?: proxy_conf_finish(c, set, e);
 }

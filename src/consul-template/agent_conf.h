@@ -13,5 +13,7 @@ void agent_conf_init(struct conf *c, struct opt_set *set);
 int agent_conf_take(struct conf *c, struct opt_set *set, struct slice text, struct err *e);
 /* After the last file: whether they make an agent. 0, or negative with what is missing. */
 int agent_conf_finish(struct conf *c, struct opt_set *set, struct err *e);
+/* Applies the flag, or else VAULT_LOG_FORMAT, or else what the files have said so far. */
+void agent_conf_set_log_format(const struct conf *c);
 
 #endif

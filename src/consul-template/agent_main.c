@@ -34,7 +34,8 @@ static const struct {
 static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv, struct err *e)
 {
     struct opt rows[ARRAY_LEN(flags) + 4] = {
-        [ARRAY_LEN(flags)] = OPT_IGNORED("log-format", .hidden = true),
+        [ARRAY_LEN(flags)] = OPT_STR("log-format", struct conf, log.format_flag,
+                                     .help = "standard or json [VAULT_LOG_FORMAT]"),
         OPT_STR("ns", struct conf, vault_namespace, .hidden = true),
         OPT_BOOL("non-interactive", struct conf, non_interactive, .hidden = true)};
     cleanup_free char **words = xcalloc((size_t)argc + 1, sizeof *words);
@@ -64,8 +65,6 @@ static int read_flags(struct conf *c, struct opt_set *set, int argc, char **argv
     if (opt_given(&own, "ns"))
         set->source[opt_find(set, "vault-namespace") - set->rows] = opt_source_of(&own, "ns");
     c->vault_verify ^= opt_given(&own, "tls-skip-verify");
-    if (opt_given(&own, "log-format"))
-        log_printf(LOG_WARN, "-log-format has no effect: the log is plain text");
     if (n)
         return err_say(e, ERR_USAGE, "'%s' is no option", words[0]);
     return c->configs
@@ -79,6 +78,7 @@ static int run(struct conf *c, struct opt_set *set, int argc, char **argv, struc
 
     if (c->help)
         return 0;
+    agent_conf_set_log_format(c);
     for (char **at = c->configs; r == 0 && *at; at++)
         r = conf_read_path(c, set, *at, agent_conf_take, e);
     if (r == 0)

@@ -325,6 +325,7 @@ int conf_read(struct conf *c, struct opt_set *set, int argc, char **argv, struct
 void conf_free(struct conf *c, struct opt_set *set)
 {
     opt_free(set);
+    free(c->log.format_flag);
     client_env_deinit(&c->vault_added);
     arena_deinit(&c->arena);
 }

@@ -69,8 +69,9 @@ struct conf {
         char *file; /* "": none */
         uint64_t rotate_bytes, rotate_ns;
         int64_t old_files;
-        bool syslog;
+        bool syslog, json;
         char *facility, *name;
+        char *format_flag; /* The agent's -log-format, or NULL. */
     } log;
     char *left, *right, *wait, *log_level, *pid_file, *kill_signal, *reload_signal;
     char *exec, *exec_kill_signal, *exec_reload_signal;
@@ -87,6 +88,7 @@ struct conf {
     bool reauth; /* New content in jwt_file or password_file leads to a new login. */
     bool vault_verify, vault_renew, vault_unwrap, vault_retry;
     uint64_t vault_attempts, vault_backoff_ns, vault_max_backoff_ns, vault_lease_ns;
+    unsigned vault_timeout_ms;
     /* What the machine's client settings add. It is kept apart, so that commands do not get it as
      * variables and show the certificate to another server. */
     struct client_env vault_added;

@@ -21,6 +21,7 @@ struct login {
     struct buf given, role_id, secret_id, wrapped, jwt, password; /* as their files last had them */
     struct buf settings; /* those that decide whose token it is */
     struct buf saved;    /* the token, while the login is suspended */
+    struct buf inherited;
 
     enum { ENTER, RENEW } next; /* what is done at next_ns */
     uint64_t next_ns;
@@ -41,8 +42,8 @@ struct login {
     struct err sink_failure;      /* why it does */
 };
 #define CREDENTIALS(l)                                                                             \
-    {&(l)->given,    &(l)->role_id, &(l)->secret_id, &(l)->wrapped,  &(l)->jwt,                    \
-     &(l)->settings, &(l)->saved,   &(l)->password,  &(l)->accessor, &(l)->path}
+    {&(l)->given, &(l)->role_id,  &(l)->secret_id, &(l)->wrapped, &(l)->jwt,      &(l)->settings,  \
+     &(l)->saved, &(l)->password, &(l)->accessor,  &(l)->path,    &(l)->inherited}
 
 static void write_settings(const struct conf *c, struct buf *out)
 {
@@ -161,6 +162,7 @@ static int reach_vault(struct login *l, struct err *e)
         .client_cert = c->vault_added.cert ?: c->cert,
         .client_key = c->vault_added.key ?: c->key,
         .server_name = c->server_name,
+        .timeout_ms = c->vault_timeout_ms,
         .insecure = !c->vault_verify,
         .on_wait = asker_on_wait,
         .gives_up = asker_is_ending,
@@ -203,16 +205,24 @@ static void forget_lookup(struct login *l)
     buf_wipe(&l->path);
 }
 
-static int look_at_itself(struct login *l, struct err *e)
+static int look_up(struct login *l, struct json **ret_data, struct err *e)
 {
     struct json *answer;
     int r = vault_ask(l->vault, &l->arena, "GET", "auth/token/lookup-self", NULL, &answer, e);
 
+    *ret_data = r == 0 ? json_get(answer, "data") : NULL;
     if (r == 0 && !l->accessor.n && !l->path.n) {
-        buf_append_slice(&l->accessor, json_get_str(json_get(answer, "data"), "accessor"));
-        buf_append_slice(&l->path, json_get_str(json_get(answer, "data"), "path"));
+        buf_append_slice(&l->accessor, json_get_str(*ret_data, "accessor"));
+        buf_append_slice(&l->path, json_get_str(*ret_data, "path"));
     }
     return r;
+}
+
+static int look_at_itself(struct login *l, struct err *e)
+{
+    struct json *data;
+
+    return look_up(l, &data, e);
 }
 
 static int take_given(struct login *l, struct err *e)
@@ -288,6 +298,46 @@ static int log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
     return r;
 }
 
+/* A Vault that is away has not refused the inherited token, so that is tried again. */
+static int take_over_or_log_in(struct login *l, int64_t *ret_lease_s, struct err *e)
+{
+    struct json *data = NULL;
+
+    if (l->count || !l->inherited.n)
+        return log_in(l, ret_lease_s, e);
+    vault_set_token(l->vault, buf_slice(&l->inherited));
+    const int r = look_up(l, &data, e);
+    if (r == ERR_UNAVAILABLE)
+        return r;
+    *ret_lease_s = json_get_i64(data, "ttl", 0);
+    l->sees_itself = r == 0 && (*ret_lease_s > 0 || !json_get_str(data, "expire_time").n);
+    if (l->sees_itself)
+        return 0;
+    log_printf(LOG_INFO, "(vault) the persisted token has ended, or may not look itself up");
+    buf_wipe(&l->inherited);
+    return log_in(l, ret_lease_s, e);
+}
+
+void login_inherit(struct login *l, struct slice token)
+{
+    buf_append_slice(&l->inherited, token);
+}
+
+struct slice login_token(const struct login *l)
+{
+    return l->count ? vault_token(l->vault) : buf_slice(&l->inherited);
+}
+
+bool login_is_inherited(const struct login *l)
+{
+    return l->inherited.n && slice_eq(login_token(l), buf_slice(&l->inherited));
+}
+
+struct slice login_settings(const struct login *l)
+{
+    return buf_slice(&l->settings);
+}
+
 /*
  * Keeping it.
  */
@@ -318,7 +368,7 @@ static int enter(struct login *l, struct err *e)
     int r = reach_vault(l, e);
 
     if (r == 0)
-        r = *c->auth_method ? log_in(l, &lease_s, e) : take_given(l, e);
+        r = *c->auth_method ? take_over_or_log_in(l, &lease_s, e) : take_given(l, e);
     l->failure = r < 0 ? *e : (struct err){0};
     l->refusals += r < 0;
     if (r < 0)

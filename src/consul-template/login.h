@@ -31,6 +31,16 @@ struct login *login_new(const struct conf *c, struct asker *asker, struct login 
 void login_suspend(struct login *l);
 void login_free(struct login *l);
 
+/* Before the first tick: the token of an earlier agent, which is copied and may be empty. It takes
+ * the place of the first login if Vault confirms it. */
+void login_inherit(struct login *l, struct slice token);
+/* The token in use, or before the first login the inherited one. It may be empty. */
+struct slice login_token(const struct login *l);
+/* Whether that is the inherited token, whose leases are then still good. */
+bool login_is_inherited(const struct login *l);
+/* The settings that decide whose token it is, as bytes. They may hold secrets. */
+struct slice login_settings(const struct login *l);
+
 /* Vault with a token, good as long as l. 0, or why there is no token. */
 int login_get(struct login *l, struct vault **ret, struct err *e);
 /* Vault has refused something: finds out whether the token has ended. */

@@ -7,7 +7,7 @@ lib_consul_template = static_library('consul_template_core',
   'agent_conf.c', 'conf_rows.c', 'conf_value.c', 'credential.c', 'dest.c', 'funcs_toml.c', 'login.c',
   'proxy/cache.c', 'proxy/conf_listener.c', 'proxy/conf_read.c', 'proxy/endpoints.c', 'proxy/eviction.c', 'proxy/forward.c',
   'proxy/message.c', 'proxy/proxy.c', 'proxy/renew.c', 'proxy/sealed.c', 'proxy/upstream.c', 'proxy/upstream_tls.c',
-  'render.c', 'runner.c', 'secret_wait.c', 'secrets.c',
+  'persist.c', 'render.c', 'runner.c', 'secret_wait.c', 'secrets.c',
   include_directories: inc,
   dependencies: consul_template_needs)
 dep_consul_template = declare_dependency(link_with: lib_consul_template,

@@ -16,6 +16,7 @@
 #include "base/notify.h"
 #include "base/process.h"
 #include "consul-template/child.h"
+#include "consul-template/persist.h"
 #include "consul-template/render.h"
 
 #define GO_ON INT32_MIN /* what came ends nothing */
@@ -491,6 +492,9 @@ static int run(const struct conf *c, struct runner_state *state, int signals, st
         if (target_open(&r.targets[r.n], &c->items[r.n], c, e) < 0)
             code = RUNNER_FAILED;
     restore_owed(&r, state);
+    struct persist persist = {c, r.login, deps_secrets(r.deps), state->service};
+    if (code == 0 && persist_load(&persist, e) < 0)
+        code = RUNNER_FAILED;
     if (code == 0 && state->service)
         code = start_service(&r, state->service, e);
     if (code == 0 && !c->parse_only)
@@ -500,6 +504,8 @@ static int run(const struct conf *c, struct runner_state *state, int signals, st
     asker_free(r.asker);
     if (r.service)
         r.service->stop(r.service->ctx);
+    if (persist_save(&persist, code == RUNNER_FAILED ? &(struct err){0} : e) < 0)
+        code = RUNNER_FAILED;
     login_suspend(state->login);
     for (size_t i = 0; i < r.n; i++)
         target_close(&r.targets[i]);

@@ -20,6 +20,9 @@ struct runner_service {
     login_observer *on_login;
     void *ctx;
     int doubt_fd; /* An eventfd that does not block. It is raised when Vault refuses the token. */
+    /* For persist.h, before the start and after the stop. */
+    void (*import)(void *ctx, struct arena *a, const struct json *state);
+    struct json *(*export)(void *ctx, struct arena *a);
 };
 
 /* What lasts over a reload. It is zeroed before the first run. */

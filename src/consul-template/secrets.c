@@ -25,6 +25,7 @@ struct secrets {
     struct secret **end;        /* of that list */
     struct map by_key;          /* the same secrets */
     const struct secret *asked; /* whose request is under way */
+    struct secret *inherited;   /* Each has only a key, and an answer until it is tried. */
     double default_s, threshold;
     struct rng rng;
 };
@@ -71,6 +72,7 @@ void secrets_free(struct secrets *s)
 {
     if (!s)
         return;
+    *s->end = s->inherited;
     while (s->all) {
         struct secret *one = s->all;
         s->all = one->next;
@@ -188,6 +190,68 @@ static int renew_lease(struct secrets *s, struct secret *one, struct arena *a, s
     set_next(one, secret_wait_s(answer, s->default_s, s->threshold, 0, chance(s), &renew));
     return 1;
 }
+
+/*
+ * Leases of an earlier agent.
+ */
+
+static void export_one(struct arena *a, struct json *state, const struct secret *one)
+{
+    json_set_cstr(state, one->key, json_str(a, buf_slice(&one->answer)));
+}
+
+struct json *secrets_export(const struct secrets *s, struct arena *a)
+{
+    struct json *state = json_obj(a);
+
+    for (const struct secret *one = s->inherited; one; one = one->next)
+        if (one->answer.n && login_is_inherited(s->login))
+            export_one(a, state, one);
+    for (const struct secret *one = s->all; one; one = one->next)
+        if (one->renewable && one->token == login_count(s->login))
+            export_one(a, state, one);
+    return state;
+}
+
+void secrets_import(struct secrets *s, const struct json *state)
+{
+    json_each (it, state) {
+        struct secret *one = xcalloc(1, sizeof *one);
+        one->key = xasprintf("%.*s", SLICE_ARG(it->key));
+        buf_init(&one->answer, ANSWER_MAX);
+        keep(one, it->text);
+        one->next = s->inherited;
+        s->inherited = one;
+    }
+}
+
+/* Returns as renew_lease does. Templates run during the renewal, and must not see the old answer
+ * before it has succeeded. */
+static int take_inherited(struct secrets *s, struct secret *one, struct arena *a, struct err *e)
+{
+    struct secret *old = login_is_inherited(s->login) ? s->inherited : NULL;
+    struct json *answer;
+
+    while (old && strcmp(old->key, one->key) != 0)
+        old = old->next;
+    if (!old || json_parse(a, buf_slice(&old->answer), &answer, NULL) < 0)
+        return 0;
+    take_answer(s, old, a, answer);
+    old->label = old->label ?: xstrdup(one->label);
+    old->failures = one->failures;
+    const int r = renew_lease(s, old, a, e);
+    if (r > 0) {
+        take_answer(s, one, a, answer);
+        one->next_ns = old->next_ns;
+    }
+    if (r >= 0)
+        buf_wipe(&old->answer);
+    return r;
+}
+
+/*
+ * Paths.
+ */
 
 static const char *label_if_redacted(const struct secret *one)
 {
@@ -358,6 +422,8 @@ static int ask(struct secrets *s, struct secret *one, struct arena *a, struct er
     r = login_get(s->login, &s->vault, e);
     one->token = login_count(s->login);
     if (r == 0 && one->renewable && (r = renew_lease(s, one, a, e)) > 0)
+        return 0;
+    if (r == 0 && !one->answer.n && (r = take_inherited(s, one, a, e)) > 0)
         return 0;
     if (r == 0 && one->body)
         r = json_parse(a, slice_str(one->body), &body, e);

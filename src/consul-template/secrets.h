@@ -63,6 +63,12 @@ bool secrets_tick(void *secrets, uint64_t *ret_next_ns);
  * longer used ends nothing: its path may have been made of what was missing then. */
 int secrets_failure(const struct secrets *s, secret_is_used *is_used, void *ctx, struct err *e);
 
+/* The renewable leases of login_token, for the next agent. The result points into s. */
+struct json *secrets_export(const struct secrets *s, struct arena *a);
+/* Copies an export. A template gets such a secret in place of a new one once Vault has renewed it.
+ */
+void secrets_import(struct secrets *s, const struct json *state);
+
 /* After how many seconds to ask again for such an answer; chance between 0 and 1. Sets *ret_renew:
  * its lease can be renewed. Pure. */
 double secret_wait_s(const struct json *answer, double default_s, double threshold, int64_t now_s,

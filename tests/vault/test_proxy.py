@@ -230,7 +230,8 @@ def test_templates_and_requests_go_on_side_by_side(proxy, vault):
 @pytest.mark.parametrize("config,words", [
     ("cache {}", "auto_auth with a method is missing"), (LISTENER + "api_proxy { use_auto_auth_token = true }", "auto_auth with a method is missing"),
     (BY_FILE + LISTENER, "needs a sink, or a listener with use_auto_auth_token"), (LISTENER + 'api_proxy { use_auto_auth_token = "yes" }', 'true, false or "force"'),
-    (LISTENER + 'cache { persist "kubernetes" { path = "p" } }', "line 2: cache.persist is not supported"),
+    (LISTENER + 'cache { persist "kubernetes" {} }', "line 2: cache.persist needs a path"),
+    (LISTENER + 'cache { persist "other" { path = "p" } }', "one block of the type kubernetes"),
     (LISTENER + "cache { cache_static_secrets = true }", "cache_static_secrets is not supported"),
     ('listener "tcp" { address = "127.0.0.1:PORT0" }', "tls_cert_file and tls_key_file are needed"), ('listener "udp" {}', "tcp or unix"),
     (LISTENER.replace(":PORT0", ""), "expected HOST:PORT"), (LISTENER.replace("}", 'role = "metrics" }'), "role: expected"), (LISTENER * 2, "in use"),

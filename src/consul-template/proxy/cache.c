@@ -1,6 +1,7 @@
 #include "consul-template/proxy/cache.h"
 
 #include "base/clock.h"
+#include "base/hex.h"
 #include "base/list.h"
 #include "base/map.h"
 
@@ -95,8 +96,7 @@ static void set_key(struct cache *c, struct entry *x, enum index by, struct fing
     map_put(&c->index, key_of(&x->keys[by]), x);
 }
 
-static void add(struct cache *c, struct entry *x, struct entry *parent, struct slice name,
-                struct slice accessor)
+static void link_entry(struct cache *c, struct entry *x, struct entry *parent)
 {
     list_add_tail(&c->all, &x->all);
     x->parent = parent;
@@ -104,6 +104,12 @@ static void add(struct cache *c, struct entry *x, struct entry *parent, struct s
         list_add_tail(&parent->children, &x->sibling);
     c->count++;
     c->bytes += x->bytes;
+}
+
+static void add(struct cache *c, struct entry *x, struct entry *parent, struct slice name,
+                struct slice accessor)
+{
+    link_entry(c, x, parent);
     set_key(c, x, BY_ID, id_of(c, x->kind, name));
     if (accessor.n)
         set_key(c, x, BY_ACCESSOR, fingerprint_of_text(c->seal, 'a', accessor));
@@ -450,4 +456,118 @@ bool cache_renewed(struct cache *c, struct arena *a, const struct fingerprint *i
     const uint64_t pause_ns = MIN(left_ns / 4, RETRY_MAX_NS);
     set_renewal(c, x, now_ns + MAX(pause_ns, RETRY_MIN_NS));
     return false;
+}
+
+/*
+ * Export and import.
+ */
+
+static void set_bytes(struct arena *a, struct json *obj, const char *key, struct slice bytes)
+{
+    char *text = bytes.n ? arena_alloc(a, 2 * bytes.n) : NULL;
+
+    if (!text)
+        return;
+    hex_encode(bytes.p, bytes.n, text);
+    json_set_cstr(obj, key, json_str(a, slice_of(text, 2 * bytes.n)));
+}
+
+static struct slice get_bytes(struct arena *a, const struct json *obj, const char *key)
+{
+    const struct slice text = json_get_str(obj, key);
+    uint8_t *bytes = text.n ? arena_alloc(a, text.n / 2) : NULL;
+
+    return bytes && hex_decode(text, bytes) == 0 ? slice_of(bytes, text.n / 2) : SLICE_EMPTY;
+}
+
+static bool get_exactly(const struct json *obj, const char *key, void *out, size_t n)
+{
+    const struct slice text = json_get_str(obj, key);
+
+    return text.n == 2 * n && hex_decode(text, out) == 0;
+}
+
+static uint64_t get_time(const struct json *obj, const char *key, uint64_t boot_ns)
+{
+    const int64_t wall_ns = json_get_i64(obj, key, -1);
+
+    return wall_ns < 0 ? UINT64_MAX : (uint64_t)wall_ns - MIN((uint64_t)wall_ns, boot_ns);
+}
+
+static const char *const index_names[INDEXES] = {"id", "accessor", "request"};
+
+static struct json *export_entry(const struct cache *c, struct arena *a, const struct entry *x,
+                                 uint64_t boot_ns)
+{
+    struct json *obj = json_obj(a);
+    struct slice text;
+
+    json_set_cstr(obj, "auto", json_bool(a, x->kind == AUTO_TOKEN));
+    for (size_t i = 0; i < INDEXES; i++)
+        if (find(c, x->keys[i]) == x)
+            set_bytes(a, obj, index_names[i], key_of(&x->keys[i]));
+    if (x->parent)
+        set_bytes(a, obj, "parent", key_of(&x->parent->keys[BY_ID]));
+    if (x->token.p && unseal_text(c->seal, &x->token, a, &text) == 0)
+        set_bytes(a, obj, "token", text);
+    if (x->response.p && unseal_text(c->seal, &x->response, a, &text) == 0)
+        set_bytes(a, obj, "response", text);
+    set_bytes(a, obj, "path", x->path);
+    set_bytes(a, obj, "lease_id", x->lease_id);
+    set_bytes(a, obj, "namespace", x->name_space);
+    json_set_cstr(obj, "margin_ns", json_i64(a, (int64_t)x->margin_ns));
+    json_set_cstr(obj, "made_ns", json_i64(a, (int64_t)(boot_ns + x->made_ns)));
+    if (x->end_ns != UINT64_MAX)
+        json_set_cstr(obj, "end_ns", json_i64(a, (int64_t)(boot_ns + x->end_ns)));
+    return obj;
+}
+
+struct json *cache_export(const struct cache *c, struct arena *a, uint64_t boot_ns)
+{
+    struct json *state = json_obj(a), *entries = json_arr(a);
+
+    set_bytes(a, state, "hash_key", slice_of(c->seal->hash_key, sizeof c->seal->hash_key));
+    list_for_each (it, &c->all)
+        json_add(entries, export_entry(c, a, container_of(it, struct entry, all), boot_ns));
+    json_set_cstr(state, "entries", entries);
+    return state;
+}
+
+static int import_entry(struct cache *c, struct arena *a, const struct json *obj, uint64_t boot_ns)
+{
+    const struct slice lease_id = get_bytes(a, obj, "lease_id"), token = get_bytes(a, obj, "token"),
+                       response = get_bytes(a, obj, "response");
+    const enum kind kind = json_get_bool(obj, "auto", false) ? AUTO_TOKEN
+                           : lease_id.n                      ? LEASE
+                                                             : TOKEN;
+    struct entry *x =
+        entry_new(kind, get_bytes(a, obj, "path"), lease_id, get_bytes(a, obj, "namespace"));
+    struct fingerprint f;
+
+    if (arena_failed(a) || (token.n && seal_text(c->seal, token, &x->token) < 0) ||
+        (response.n && seal_text(c->seal, response, &x->response) < 0)) {
+        entry_free(x);
+        return ERR_LIMIT;
+    }
+    x->bytes += x->token.n + x->response.n;
+    link_entry(c, x, get_exactly(obj, "parent", &f, sizeof f) ? find(c, f) : NULL);
+    for (enum index by = BY_ID; by < INDEXES; by++)
+        if (get_exactly(obj, index_names[by], &f, sizeof f))
+            set_key(c, x, by, f);
+    x->margin_ns = get_time(obj, "margin_ns", 0);
+    x->made_ns = get_time(obj, "made_ns", boot_ns);
+    set_end(c, x, get_time(obj, "end_ns", boot_ns));
+    if (token.n)
+        set_renewal(c, x, 0);
+    return 0;
+}
+
+void cache_import(struct cache *c, struct arena *a, const struct json *state, uint64_t boot_ns)
+{
+    assert(c->count == 0);
+    if (!get_exactly(state, "hash_key", c->seal->hash_key, sizeof c->seal->hash_key))
+        return;
+    json_each (obj, json_get(state, "entries"))
+        if (import_entry(c, a, obj, boot_ns) < 0)
+            return;
 }

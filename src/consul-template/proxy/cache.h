@@ -64,4 +64,11 @@ uint64_t cache_next_ns(const struct cache *c);
 bool cache_renewed(struct cache *c, struct arena *a, const struct fingerprint *id,
                    const struct proxy_response *rs, uint64_t sent_ns, uint64_t now_ns);
 
+/* All entries in the clear, with the key of their fingerprints. The caller checks the arena.
+ * boot_ns is the wall clock's time at which the monotonic one was 0. */
+struct json *cache_export(const struct cache *c, struct arena *a, uint64_t boot_ns);
+/* Fills an empty cache with an export, which the caller has authenticated, or with nothing for
+ * NULL. Each renewal is due at once, which evicts what was revoked meanwhile. */
+void cache_import(struct cache *c, struct arena *a, const struct json *state, uint64_t boot_ns);
+
 #endif

@@ -23,6 +23,12 @@ struct proxy_listener {
 /* Which requests are sent with the token of auto-auth. */
 enum proxy_token_use { PROXY_TOKEN_NEVER, PROXY_TOKEN_IF_NONE, PROXY_TOKEN_ALWAYS };
 
+struct persist_conf {
+    const char *dir;        /* It is NULL without the block. */
+    const char *token_file; /* NULL or "" stands for the pod's. */
+    bool keep_after_import, exit_on_err;
+};
+
 struct proxy_conf {
     bool is_proxy; /* The command is `vault proxy`, and not `vault agent`. */
     struct proxy_listener listeners[PROXY_LISTENERS_MAX];
@@ -30,6 +36,7 @@ struct proxy_conf {
     enum proxy_token_use token_use;
     bool has_api_proxy, has_cache; /* The block was given. */
     bool cache_disabled;
+    struct persist_conf persist;
     /* The certificate that Vault sees with requests that are passed on, or NULL. It is never that
      * of the method cert or of the machine, because any client could log in with it. */
     const char *client_cert, *client_key;

@@ -58,6 +58,47 @@ static int read_cache_disabled(struct conf *c, const struct json *v, struct err 
     return proxy_conf_truth(v, &c->proxy.cache_disabled, e);
 }
 
+static int read_persist_key(struct conf *c, struct persist_conf *p, const struct json *v,
+                            struct err *e)
+{
+    if (http_token_is(v->key, "path"))
+        return conf_store(c, CONF_TEXT, &p->dir, v, e);
+    if (http_token_is(v->key, "service_account_token_file"))
+        return conf_store(c, CONF_TEXT, &p->token_file, v, e);
+    if (http_token_is(v->key, "keep_after_import"))
+        return proxy_conf_truth(v, &p->keep_after_import, e);
+    if (http_token_is(v->key, "exit_on_err"))
+        return proxy_conf_truth(v, &p->exit_on_err, e);
+    if (!http_token_is(v->key, "type"))
+        proxy_conf_warn_unknown("cache.persist", v);
+    return 0;
+}
+
+static const struct json *only_block(const struct json *v)
+{
+    return v && v->kind == JSON_ARR && v->n == 1 ? v->first : v;
+}
+
+static int read_persist(struct conf *c, const struct json *v, struct err *e)
+{
+    const struct json *labelled = only_block(json_get(only_block(v), "kubernetes"));
+    const struct json *block = labelled ?: only_block(v);
+    struct persist_conf p = {0};
+    bool on = true;
+
+    if (proxy_conf_truth(v, &on, &(struct err){0}) == 0 && !on)
+        return 0;
+    if (!labelled && !slice_eq_str(json_get_str(block, "type"), "kubernetes"))
+        return conf_wrong(v, "one block of the type kubernetes", e);
+    json_each (it, block)
+        if (it->kind != JSON_NULL && read_persist_key(c, &p, it, e) < 0)
+            return ERR_CONFIG;
+    if (!p.dir || !*p.dir)
+        return err_say(e, ERR_CONFIG, "line %u: cache.persist needs a path", v->line);
+    c->proxy.persist = p;
+    return 0;
+}
+
 #define NO_INDEX  "it is for the replication of Vault Enterprise"
 #define NO_STATIC "only tokens and leased secrets are cached"
 static const struct setting {
@@ -74,7 +115,7 @@ static const struct setting {
     {"cache.enforce_consistency", .idle = NO_INDEX},
     {"cache.when_inconsistent", .idle = NO_INDEX},
     {"cache.disable_caching_dynamic_secrets", read_cache_disabled},
-    {"cache.persist", .refused = "the cache is kept in memory only"},
+    {"cache.persist", read_persist},
     {"cache.cache_static_secrets", .refused = NO_STATIC},
     {"cache.static_secret_token_capability_refresh_interval", .idle = NO_STATIC},
     {"cache.static_secret_token_capability_refresh_behavior", .idle = NO_STATIC},
@@ -138,7 +179,7 @@ int proxy_conf_finish(struct conf *c, struct opt_set *set, struct err *e)
 
     if (!p->nlisteners && p->has_api_proxy)
         log_printf(LOG_WARN, "api_proxy has no effect without a listener");
-    if (!p->nlisteners && p->has_cache)
+    if (!p->nlisteners && p->has_cache && !p->persist.dir)
         log_printf(LOG_WARN, "cache has no effect without a listener");
     if (p->nlisteners && p->unsupported)
         return err_say(e, ERR_CONFIG, "%s", p->unsupported);

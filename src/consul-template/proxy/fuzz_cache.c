@@ -64,6 +64,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         exchange(c, &seal, &a, take_field(&in, '\n'), now_ns);
         arena_reset(&a);
     }
+    struct seal other = {{1}, {2}};
+    struct cache *heir = cache_new(&other, ENTRIES_MAX, 8192);
+    const struct json *state = cache_export(c, &a, NS_PER_S);
+    cache_import(heir, &a, state, 0);
+    assert(json_equal(state, cache_export(heir, &a, 0)));
+    cache_free(heir);
     cache_free(c);
     arena_deinit(&a);
     return 0;

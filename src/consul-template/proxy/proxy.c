@@ -6,6 +6,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "consul-template/proxy/upstream_tls.h"
 #include "crypto/locked.h"
@@ -270,6 +271,29 @@ static void stop(void *proxy)
     pthread_join(p->thread, NULL);
 }
 
+static uint64_t boot_ns(void)
+{
+    return clock_wall_ns(&clock_system) - clock_mono_ns(&clock_system);
+}
+
+static void import(void *proxy, struct arena *a, const struct json *state)
+{
+    struct proxy *p = proxy;
+
+    if (!p->cache)
+        return;
+    cache_import(p->cache, a, state, boot_ns());
+    renew_schedule(p);
+}
+
+static struct json *export(void *proxy, struct arena *a)
+{
+    struct proxy *p = proxy;
+
+    proxy_sync_auth(p);
+    return p->cache ? cache_export(p->cache, a, boot_ns()) : json_null(a);
+}
+
 const struct runner_service *proxy_service(struct proxy *p)
 {
     return &p->service;
@@ -313,7 +337,7 @@ int proxy_new(const struct conf *c, struct proxy **ret, struct err *e)
         return err_set(e, r, "start the listeners");
     }
     p->conf = c;
-    p->service = (struct runner_service){start, stop, on_login, p, -1};
+    p->service = (struct runner_service){start, stop, on_login, p, -1, import, export};
     p->authorities_fd = -1;
     pthread_mutex_init(&p->lock, NULL);
     list_init(&p->flights);
