@@ -63,7 +63,7 @@ class Cluster:
         self.node, self.kubectl_path, self.config = node, kubectl, node.dir / "kubeconfig"
         self.api = api = node.enter_context(ApiServer(apiserver))
         self.url = f"https://{node.address}:{api.port}"
-        api.pki.issue("server", "server", san=f"IP:127.0.0.1,DNS:localhost,IP:{node.address}")
+        api.pki.issue("server", "server", san=f"IP:127.0.0.1,DNS:localhost,IP:{node.address},IP:10.96.0.1")
         api.args = ["--bind-address=0.0.0.0", "--allow-privileged", "--kubelet-preferred-address-types=InternalIP",
                     f"--kubelet-client-certificate={api.admin_cert}", f"--kubelet-client-key={api.admin_key}"]
         api.etcd.start()
