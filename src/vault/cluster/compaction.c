@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "vault/cluster/etcd_internal.h"
 
-#define WEIGHT_MIN (4u << 20) /* About 1,000 small entries. */
+#define WEIGHT_MIN (4u << 20) /* About 3,000 small entries. */
 #define RETRY_NS   (10 * NS_PER_S)
 
 void compaction_count(struct etcd_node *n, uint64_t bytes)

@@ -40,10 +40,11 @@ static inline void etcd_state_free(struct etcd_state *state)
 /* Makes the transaction conditional on the log ending at that position. text is its room. */
 void etcd_if_last(struct etcd_txn *t, struct log_position at, struct position_text *text);
 
-/* What loading an entry costs, counted in bytes of a snapshot. It bounds the number of entries. */
+/* What loading an entry costs, counted in bytes of a snapshot. It bounds the number of entries.
+ * Snapshots add as many bytes to etcd's history for each write. */
 static inline uint64_t log_entry_weight(uint64_t bytes)
 {
-    return bytes + 4096;
+    return bytes + 1024;
 }
 
 /*
