@@ -336,6 +336,11 @@ def jwt(s):
     for role, claims, ok in (("", {}, True), ("old", {}, True), ("full", {"team": "c"}, False), ("full", {"iss": "other"}, False)):
         s.later("POST", "auth/jwt/login", {"role": role, "jwt": token(**claims)}, ok=ok)
     s.write("auth/jwt/role/browser", user_claim="sub", allowed_redirect_uris="http://127.0.0.1:1/")
+    account = json.dumps({"type": "service_account", "client_email": "a@b.test", "private_key": key.read_text(), "token_uri": "http://127.0.0.1:1/"})
+    for name, more in ("azure", {}), ("gsuite", {"gsuite_service_account": account, "gsuite_admin_impersonate": "c@b.test", "groups_recurse_max_depth": 2}):
+        s.write(f"sys/auth/{name}", type="oidc")
+        s.keep(f"auth/{name}/config", jwt_validation_pubkeys=[openssl("pkey", "-pubout", "-in", key).decode()],
+               provider_config={"provider": name, "fetch_groups": True, **more})
 
 
 @part

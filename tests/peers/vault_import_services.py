@@ -1,7 +1,7 @@
 """Further parts as in vault_import_engines.py: the engines and methods that work with AWS, a directory, Kubernetes or MariaDB."""
 from harness.aws import ACCOUNT, ALLOW_ALL, tags
 from harness.kubernetes_server import ApiServer
-from harness.slapd import BASE, PEOPLE, SERVICE, Slapd, password_of
+from harness.slapd import BASE, PEOPLE, SERVICE, WRITABLE, Slapd, password_of
 from harness.wait import until
 from originals import START_TIMEOUT_S, original
 from test_peer_vault_kubernetes import ROLES, account
@@ -104,10 +104,10 @@ def ldap_method(s):
 
 @part
 def ldap_engine(s):
-    slapd = s.stack.enter_context(Slapd(access=f'access to * by dn.exact="{SERVICE}" write by * break')).start()
+    slapd = s.stack.enter_context(Slapd(access=WRITABLE)).start()
     s.mount("ldap")
     s.enable("ldap")
-    s.write("auth/ldap/config", slapd.config())
+    s.write("auth/ldap/config", slapd.config(groupdn=""))
     s.write("sys/auth/ldap/tune", user_lockout_config={"lockout_disable": True})
 
     def works(data):
@@ -116,6 +116,8 @@ def ldap_engine(s):
     s.write("sys/policies/password/long", policy='length = 30\nrule "charset" { charset = "abcdefgh" }')
     s.keep("ldap/config", url=slapd.url, binddn=SERVICE, bindpass="service-secret", userdn=PEOPLE, userattr="uid", password_policy="long",
            starttls=True, certificate=slapd.pki.ca.read_text(), request_timeout=20)
+    s.mount("openldap")
+    s.keep("openldap/config", url=slapd.tls_url, binddn="vault", bindpass="x", upndomain="example.com", schema="ad", skip_static_role_import_rotation=True)
     s.write("ldap/rotate-root")
     s.write("auth/ldap/config", binddn=f"cn=rotated,{BASE}")
     s.keep("ldap/static-role/ann", username="ann", dn=f"uid=ann,{PEOPLE}", rotation_period="5h")

@@ -1,6 +1,5 @@
 /* auth: exports the auth methods. */
 #include "vault/auth/approle.h"
-#include "vault/auth/ldap/ldap.h"
 #include "vault/export/export.h"
 #include "vault/import/tables.h"
 
@@ -110,8 +109,16 @@ const struct export_kind export_cert_kinds[] = {
     {NULL},
 };
 
+static int report_api_url(struct export_record *record)
+{
+    if (json_remove(json_get(record->json, "provider_config"), SLICE_LIT("api_url")))
+        export_omit(record,
+                    "api_url of provider_config, so Vault asks the provider's usual address");
+    return 0;
+}
+
 const struct export_kind export_jwt_kinds[] = {
-    {"config", "config", jwt_config_members, .route = "config"},
+    {"config", "config", jwt_config_members, .route = "config", .handler = report_api_url},
     {"role/", "role/", jwt_role_members},
     {NULL},
 };
@@ -119,20 +126,6 @@ const struct export_kind export_jwt_kinds[] = {
 const struct export_kind export_kubernetes_kinds[] = {
     {"config", "config", kubernetes_config_members, .route = "config"},
     {"role/", "role/", kubernetes_role_members, .route = "role/"},
-    {NULL},
-};
-
-static int report_rotation(struct export_record *record)
-{
-    if (json_remove(record->json, SLICE_LIT(LDAP_NEXT_PASSWORD)))
-        export_omit(record, "the new password of an unfinished rotation; call rotate-root first");
-    return 0;
-}
-
-const struct export_kind export_ldap_kinds[] = {
-    {"config", "config", ldap_config_members, .route = "config", .handler = report_rotation},
-    {"group/", "group/", ldap_group_members},
-    {"user/", "user/", ldap_user_members},
     {NULL},
 };
 

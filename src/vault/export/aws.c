@@ -38,6 +38,11 @@ const struct export_kind export_aws_kinds[] = {
     {NULL},
 };
 
+void export_aws_lease(struct arena *a, struct json *internal)
+{
+    json_set_cstr(internal, "is_sts", json_bool(a, !json_get_str(internal, "username").n));
+}
+
 static int read_identity(struct export_record *record)
 {
     return export_read(record, record->key, &record->json);

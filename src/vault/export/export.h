@@ -106,12 +106,16 @@ extern const struct export_kind export_core_kinds[], export_system_kinds[], expo
     export_lease_kinds[], export_identity_kinds[], export_oidc_kinds[];
 extern const struct export_kind export_kv1_kinds[], export_kv2_kinds[], export_transit_kinds[],
     export_totp_kinds[], export_pki_kinds[], export_ssh_kinds[], export_database_kinds[],
-    export_aws_kinds[];
+    export_aws_kinds[], export_kube_engine_kinds[], export_ldap_engine_kinds[];
 extern const struct export_kind export_userpass_kinds[], export_approle_kinds[],
     export_cert_kinds[], export_jwt_kinds[], export_kubernetes_kinds[], export_ldap_kinds[],
     export_github_kinds[], export_aws_auth_kinds[];
 int export_kv2_end(struct export_record *record);
 int export_identity_end(struct export_record *record);
+/* Each adds to the data of a lease what Vault's engine needs to renew and revoke it. */
+void export_aws_lease(struct arena *a, struct json *internal);
+void export_kube_lease(struct arena *a, struct json *internal);
+void export_ldap_lease(struct arena *a, struct json *internal);
 /* Fills known_tokens from the job. ERR_USAGE for a line that is no token here. */
 int export_tokens_begin(struct export_record *record);
 

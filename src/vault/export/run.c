@@ -29,6 +29,8 @@ static const struct type types[] = {
     {"ssh", false, export_ssh_kinds},
     {"database", false, export_database_kinds},
     {"aws", false, export_aws_kinds},
+    {"kubernetes", false, export_kube_engine_kinds},
+    {"ldap", false, export_ldap_engine_kinds},
     {"token", true, no_kinds},
     {"userpass", true, export_userpass_kinds},
     {"approle", true, export_approle_kinds},
@@ -57,12 +59,12 @@ static const struct place {
 
 static const struct type *type_of(const struct mount *m)
 {
-    if (m->tainted)
+    if (m->tainted || !m->engine)
         return NULL;
     if (m->engine == &kv1_engine || m->engine == &kv2_engine)
         return m->engine == &kv1_engine ? &kv1 : &kv2;
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
-        if (types[i].auth == m->auth && slice_eq_str(m->type, types[i].name))
+        if (types[i].auth == m->auth && !strcmp(m->engine->type, types[i].name))
             return &types[i];
     return NULL;
 }

@@ -287,11 +287,6 @@ const struct export_kind export_token_kinds[] = {
  * The leases of secrets.
  */
 
-static void adjust_aws(struct arena *a, struct json *internal)
-{
-    json_set_cstr(internal, "is_sts", json_bool(a, !json_get_str(internal, "username").n));
-}
-
 static const struct secret_type {
     const char *engine, *name;
     void (*adjust)(struct arena *a, struct json *internal);
@@ -299,13 +294,15 @@ static const struct secret_type {
     {"database", "creds"},
     {"pki", "pki"},
     {"ssh", "secret_otp_type"},
-    {"aws", "access_keys", adjust_aws},
+    {"aws", "access_keys", export_aws_lease},
+    {"kubernetes", "kube_token", export_kube_lease},
+    {"ldap", "creds", export_ldap_lease},
 };
 
 static const struct secret_type *secret_type_of(const struct mount *m)
 {
     for (size_t i = 0; export_has_mount(m) && i < ARRAY_LEN(secret_types); i++)
-        if (slice_eq_str(m->type, secret_types[i].engine))
+        if (!strcmp(m->engine->type, secret_types[i].engine))
             return &secret_types[i];
     return NULL;
 }

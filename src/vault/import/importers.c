@@ -21,6 +21,8 @@ const struct importer importers[] = {
     {"database", false, import_database},
     {"postgresql", false, import_postgresql},
     {"aws", false, import_aws},
+    {"kubernetes", false, import_kube_engine},
+    {"ldap", false, import_ldap_engine},
 
     /* Auth methods. */
     {"userpass", true, import_userpass},

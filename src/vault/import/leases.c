@@ -4,32 +4,32 @@
  */
 #include "base/clock.h"
 #include "vault/import/access.h"
+#include "vault/import/engines/engines.h"
 #include "vault/token/token_restore.h"
-
-/* Vault notes the name of a session as a username, which a revocation must not delete. */
-static void adjust_aws(struct arena *a, const struct json *stored, struct json *internal)
-{
-    if (json_get_bool(stored, "is_sts", false))
-        json_remove(internal, SLICE_LIT("username"));
-}
 
 /* What each engine needs to renew and revoke a secret. The source has the same names. */
 static const struct {
     const char *type;
     const char *secret_type;
     const char *names[3];
-    void (*adjust)(struct arena *a, const struct json *stored, struct json *internal);
+    import_lease_data *convert; /* For the rest. */
 } engines_with_leases[] = {
     {"database", "creds", {"username", "db_name", "revocation_statements"}},
     {"postgresql", "creds", {"username"}},
     {"pki", "pki", {"serial_number"}},
     {"ssh", "secret_otp_type", {"otp"}},
-    {"aws", "access_keys", {"username"}, adjust_aws},
+    {"aws", "access_keys", .convert = import_aws_lease},
+    {"kubernetes", "kube_token", .convert = import_kube_lease},
+    {"ldap", "creds", .convert = import_ldap_lease},
+    {"ldap", "checkout-creds", .convert = import_ldap_loan},
 };
 
 /* NULL if the mount's engine does not know such secrets. */
-static struct json *internal_of(struct arena *a, const struct mount *m, const struct json *stored)
+static struct json *internal_of(struct request *rq, const struct mount *m,
+                                const struct json *stored)
 {
+    struct arena *a = rq->arena;
+
     for (size_t i = 0; i < ARRAY_LEN(engines_with_leases); i++) {
         const char *const *names = engines_with_leases[i].names;
         if (!slice_eq_str(m->type, engines_with_leases[i].type) ||
@@ -41,9 +41,8 @@ static struct json *internal_of(struct arena *a, const struct mount *m, const st
             if (v && v->kind != JSON_NULL)
                 json_set_cstr(internal, names[k], json_clone(a, v));
         }
-        if (engines_with_leases[i].adjust)
-            engines_with_leases[i].adjust(a, stored, internal);
-        return internal;
+        import_lease_data *convert = engines_with_leases[i].convert;
+        return !convert || convert(rq, stored, internal) ? internal : NULL;
     }
     return NULL;
 }
@@ -106,7 +105,7 @@ static int import_lease(struct import_record *record)
     const struct json *data = json_get(secret, "internal_data");
     const struct mount *m = mounts_find(mounts, record->key);
     struct lease l = lease_of(record, stored);
-    l.internal = m ? internal_of(record->rq->arena, m, data) : NULL;
+    l.internal = m ? internal_of(record->rq, m, data) : NULL;
     if (!l.internal || l.id.n > LEASE_ID_MAX)
         return import_tally_add(record->ctx, "leases of %.*s: nothing will revoke their secrets",
                                 SLICE_ARG(json_get_str(stored, "path")));

@@ -182,6 +182,8 @@ static struct slice type_of(const struct json *entry)
         type = json_get_str(json_get(entry, "config"), "plugin_name");
     if (slice_eq_str(type, "generic") || slice_eq_str(type, "kv-v2"))
         return SLICE_LIT("kv");
+    if (slice_eq_str(type, "openldap"))
+        return SLICE_LIT("ldap");
     return type.n ? type : SLICE_LIT("");
 }
 

@@ -110,6 +110,14 @@ int import_aws(const struct import_mount *m)
     return import_objects(m, engine_kinds, NULL);
 }
 
+/* Vault notes the name of a session as a username, which a revocation must not delete. */
+bool import_aws_lease(struct request *rq, const struct json *stored, struct json *internal)
+{
+    if (!json_get_bool(stored, "is_sts", false))
+        json_set_cstr(internal, "username", json_str(rq->arena, json_get_str(stored, "username")));
+    return true;
+}
+
 /*
  * The auth method.
  */
