@@ -285,6 +285,9 @@ TABLE = [
                   "GET /v1/sys/leader": (503, {"errors": ["Vault is sealed"]})}, 2, None, None),
     (["operator", "init", "-status"], {"GET /v1/sys/init": (200, {"initialized": False})}, 2,
      "Vault is not initialized\n", None),
+    (["read", "-field=is_self", "sys/leader"], {"GET /v1/sys/leader": (200, LEADER)}, 0, "false", None),
+    (["read", "sys/init"], {"GET /v1/sys/init": (200, {"initialized": True})}, 0,
+     "Key            Value\n---            -----\ninitialized    true\n", None),
     (["operator", "seal"], {"PUT /v1/sys/seal": NONE}, 0, "Success! Vault is sealed.\n", None),
     (["operator", "rotate"],
      {"PUT /v1/sys/rotate": NONE, "GET /v1/sys/key-status": (200, envelope(

@@ -61,6 +61,13 @@ static char *query_of(struct cli *c, const struct json *params)
     return cli_str(c, buf_slice(&b));
 }
 
+/* Paths such as sys/leader send their data without the envelope of a secret. */
+static bool is_bare(const struct api_secret *s)
+{
+    return s->root->n && !json_get(s->root, "data") && !s->request_id.n && !s->lease_id.n &&
+           !s->warnings && !s->auth && !s->wrap_info;
+}
+
 /* An answer with status 404 is one all the same when it brings data or warnings. */
 static int take_answer(struct cli *c, int r, const struct api_answer *a, struct api_secret **ret)
 {
@@ -70,6 +77,8 @@ static int take_answer(struct cli *c, int r, const struct api_answer *a, struct 
     struct api_secret *s = secret_of(c, a->json);
     if (a->status == 404 && (!s || (!s->data && !s->warnings)))
         return 0;
+    if (s && is_bare(s))
+        s->data = s->root;
     *ret = s;
     return 0;
 }
