@@ -16,7 +16,8 @@
 #define USERNAME_TEMPLATE "v_{{.DisplayName}}_{{.RoleName}}_{{random 10}}_{{unix_time}}"
 #define PATIENCE_S        600 /* For connecting and committing, beyond request_timeout. */
 
-enum { CREATION, DELETION, ROLLBACK, SCRIPTS, STORED_FIELDS = SCRIPTS + 3 };
+enum { CREATION, DELETION, ROLLBACK, SCRIPTS };
+#define STORED_FIELDS (SCRIPTS + 3)
 static const struct field fields[] = {
     {"creation_ldif", F_STR, NULL, "Makes {{.Username}} with {{.Password}}; it may be in base64"},
     {"deletion_ldif", F_STR, NULL, "Deletes the account"},

@@ -31,7 +31,7 @@ static const char *operation_of(struct slice text, const char *third)
 static bool is_attribute(struct slice name)
 {
     for (size_t i = 0; i < name.n; i++)
-        if (!isalnum(name.p[i]) && !memchr("-.;_", name.p[i], 4))
+        if (!isalnum(name.p[i]) && (!name.p[i] || !strchr("-.;_", name.p[i])))
             return false;
     return name.n && !is_same(name, SLICE_LIT("dn")) && !is_same(name, SLICE_LIT("control")) &&
            !is_same(name, SLICE_LIT("changetype"));
