@@ -144,7 +144,7 @@ def test_the_tables_were_read_completely():
     seen = {h for r in ROUTES for h in r.handlers}
     # Other tables' members of the same names: an audit device's write.
     others = {(op, h) for op, h in handlers_in_source() - seen
-              if h in ("file_write", "socket_write", "syslog_write", "json_arr")}
+              if h in ("file_write", "socket_write", "syslog_write", "json_arr", "patch_of")}
     assert handlers_in_source() - seen - others == set()
     assert len(ROUTES) > 250 and len(CALLS) > 350
 

@@ -108,7 +108,7 @@ struct daemon {
     struct periodic *periodic;
     struct chore audit, sweep, usage, reopen;
     bool settled; /* The code that starting and unsealing needed has been given back. */
-    bool ending;
+    bool ending, is_locked;
 };
 
 /*
@@ -351,6 +351,7 @@ static void protect(struct daemon *d)
 {
     int r = locked_process(!d->conf.disable_mlock);
 
+    d->is_locked = r == 0 && !d->conf.disable_mlock;
     if (r < 0)
         log_warn(
             "core",
@@ -538,9 +539,7 @@ static void print_settings(struct daemon *d)
             printf("%18s %zu: tcp (addr: \"%s:%u\", tls: \"%s\")\n", "Listener", i + 1,
                    d->conf.listeners[i].host, d->served[i].port,
                    d->served[i].tls ? "enabled" : "disabled");
-    printf("%20s: %s\n", "Mlock",
-           d->conf.disable_mlock ? "supported: true, enabled: false"
-                                 : "supported: true, enabled: true");
+    printf("%20s: supported: true, enabled: %s\n", "Mlock", d->is_locked ? "true" : "false");
     if (d->flags.recovery)
         printf("%20s: true\n", "Recovery Mode");
     printf("%20s: %s%s\n", "Storage", d->conf.storage_type,

@@ -8,9 +8,10 @@
 #include "vault/sys/tables.h"
 
 /* All that the server's lines name as their caller; a test compares. */
-static const char *const loggers[] = {"acme", "audit",    "auth",       "aws",    "config",
-                                      "core", "database", "expiration", "jwt",    "kubernetes",
-                                      "ldap", "policy",   "seal",       "storage"};
+static const char *const loggers[] = {
+    "acme",       "audit", "auth",       "aws",  "config", "core", "database",
+    "expiration", "jwt",   "kubernetes", "ldap", "policy", "seal", "service_registration",
+    "storage"};
 
 int loggers_parse_level(const char *name, enum log_level *ret)
 {
