@@ -1,5 +1,7 @@
 """OpenTofu with terraform-provider-vault applies each configuration of terraform/, plans again without finding a change, and
-destroys it. HashiCorp's server gets the same, which shows that the configurations are right."""
+destroys it. It also changes each resource of terraform_resources.py. HashiCorp's server gets the same,
+which shows that the configurations are right."""
+import collections
 import contextlib
 import json
 import pathlib
@@ -10,8 +12,11 @@ import pytest
 
 from harness.aws import Aws, moto_server
 from harness.postgres import Postgres, binaries
+from harness.slapd import WRITABLE, Slapd
 from harness.vault import Tls, VaultServer
-from originals import VAULT_ENVIRONMENT, OriginalVault, original
+from harness.vault_raft import RaftCluster
+from originals import START_TIMEOUT_S, VAULT_ENVIRONMENT, OriginalVault, original
+from terraform_resources import GROUPS, KEPT
 
 pytestmark = pytest.mark.slow
 
@@ -29,13 +34,15 @@ terraform {
 class Tofu:
     """A working directory. The provider is taken from its own directory, so there is no `tofu init` and no registry."""
 
-    def __init__(self, directory, server, configuration):
+    def __init__(self, directory, server):
         self.binary, self.dir = original("PEER_TOFU"), directory
         plugins = pathlib.Path(original("PEER_TERRAFORM_VAULT")).parent
         (directory / "rc").write_text(
             f'provider_installation {{\n  dev_overrides {{\n    "registry.terraform.io/hashicorp/vault" = "{plugins}"\n  }}\n}}\n')
         (directory / "provider.tf").write_text(PROVIDER)
-        shutil.copy(CONFIGURATIONS / f"{configuration}.tf", directory)
+        Tls(directory).issue(directory / "client.pem", directory / "client.key", "client", "extendedKeyUsage=clientAuth")
+        openssl(directory, "req", "-new", "-key", "client.key", "-subj", "/CN=client.example.com", "-out", "client.csr")
+        openssl(directory, "pkey", "-in", "client.key", "-pubout", "-out", "client.pub")
         self.env = {**VAULT_ENVIRONMENT, "HOME": str(directory), "TF_CLI_CONFIG_FILE": str(directory / "rc"),
                     "VAULT_ADDR": server.url, "VAULT_TOKEN": server.root_token}
 
@@ -46,6 +53,13 @@ class Tofu:
             plan = done.stdout.partition("will perform the following actions")[2] if command == "plan" else ""
             pytest.fail(f"tofu {command} ended with {done.returncode}:\n{plan}{done.stderr}", pytrace=False)
         return done.stdout
+
+    def planned(self):
+        """For each resource that a plan would touch, the names of the arguments that differ."""
+        self.run("plan", "-out=plan")
+        changes = {r["address"].removeprefix("vault_"): r["change"] for r in json.loads(self.run("show", "-json", "plan"))["resource_changes"]}
+        return {address: " ".join(name for name, value in sorted(change["after"].items()) if value != (change["before"] or {}).get(name))
+                for address, change in changes.items() if change["actions"] != ["no-op"]}
 
     def outputs(self):
         state = json.loads((self.dir / "terraform.tfstate").read_text())
@@ -82,8 +96,11 @@ CHECKS = {"pki": check_pki, "secrets": check_secrets}
 def variables(configuration):
     if configuration == "aws":
         with moto_server() as port, Aws(port) as aws:
-            aws.user("app")
-            yield {"TF_VAR_aws": json.dumps(aws.settings())}
+            yield {"TF_VAR_aws": json.dumps(aws.settings()), "TF_VAR_login": json.dumps(aws.login(aws.user("app")))}
+        return
+    if configuration == "accounts":
+        with Slapd(access=WRITABLE) as slapd:
+            yield {"TF_VAR_ldap": slapd.start().url}
         return
     if configuration != "database":
         yield {}
@@ -99,13 +116,11 @@ def variables(configuration):
 @pytest.mark.parametrize("kind", [VaultServer, OriginalVault], ids=["ours", "original"])
 def test_apply_plan_destroy(kind, configuration, tmp_path):
     original("PEER_TOFU")
-    Tls(tmp_path).issue(tmp_path / "client.pem", tmp_path / "client.key", "client", "extendedKeyUsage=clientAuth")
-    openssl(tmp_path, "req", "-new", "-key", "client.key", "-subj", "/CN=client.example.com", "-out", "client.csr")
-    openssl(tmp_path, "pkey", "-in", "client.key", "-pubout", "-out", "client.pub")
     with variables(configuration) as environment, kind() as server:
         server.start().init_and_unseal()
         mounts = [server.client.read(path).data.keys() for path in ("sys/mounts", "sys/auth")]
-        tofu = Tofu(tmp_path, server, configuration)
+        tofu = Tofu(tmp_path, server)
+        shutil.copy(CONFIGURATIONS / f"{configuration}.tf", tmp_path)
         tofu.env.update(environment)
         tofu.run("apply", "-auto-approve")
         if configuration in CHECKS:
@@ -113,3 +128,31 @@ def test_apply_plan_destroy(kind, configuration, tmp_path):
         tofu.run("plan", "-detailed-exitcode")
         tofu.run("destroy", "-auto-approve")
         assert [server.client.read(path).data.keys() for path in ("sys/mounts", "sys/auth")] == mounts
+
+
+@pytest.mark.parametrize("group", GROUPS)
+@pytest.mark.parametrize("kind", ["ours", "original"])
+def test_options_are_added_and_taken_away(kind, group, tmp_path):
+    original("PEER_TOFU")
+    with variables(group) as environment, RaftCluster() as cluster:
+        server = cluster.new(multiplier=1)
+        if kind == "original":
+            server.binary, server.env = original("PEER_VAULT"), {**VAULT_ENVIRONMENT, "HOME": str(server.dir)}
+            server.settings = f'disable_mlock = true\napi_addr = "{server.url}"'
+            server.storage.mkdir()
+        mounts = server.start(START_TIMEOUT_S).init_and_unseal().get("sys/mounts").keys()
+        tofu = Tofu(tmp_path, server)
+        tofu.env.update(environment, TF_VAR_vault=server.target)
+        declared = {name.removeprefix("TF_VAR_"): {"type": "any" if value.startswith("{") else "string"}
+                    for name, value in tofu.env.items() if name.startswith("TF_VAR_")}
+        kept = {address: names for address, names in KEPT.items() if address in GROUPS[group]}
+        for step, expected in ("required", {}), ("options", {}), ("required again", kept):
+            resources = collections.defaultdict(dict)
+            for address, (required, options) in GROUPS[group].items():
+                resource, name = address.split(".")
+                resources[f"vault_{resource}"][name] = required | options if step == "options" else required
+            (tmp_path / "main.tf.json").write_text(json.dumps({"variable": declared, "resource": resources}, indent=1))
+            tofu.run("apply", "-auto-approve")
+            assert tofu.planned() == expected, step
+        tofu.run("destroy", "-auto-approve")
+        assert server.get("sys/mounts").keys() == mounts
