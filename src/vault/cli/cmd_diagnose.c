@@ -40,7 +40,8 @@ static void report(struct diagnosis *d, enum verdict verdict, const char *name, 
     json_set_cstr(check, "status", json_cstr(a, verdicts[verdict].status));
     json_set_cstr(check, "message", json_fmt(a, "%s", message));
     json_add(d->checks, check);
-    d->worst = MAX(d->worst, verdict);
+    if (verdict > d->worst)
+        d->worst = verdict;
     if (d->cli->format == CLI_TABLE)
         cli_say(d->cli, "  [ %s ] %s%s%s", verdicts[verdict].mark, name, *message ? ": " : "",
                 message);

@@ -3,6 +3,8 @@ from differences.row import Difference as D
 
 DIFFERENCES = {
     "vault raft": [
+        D("`vault status` shows a sealed node's applied index.",
+          ["own command/sealed/status", "own command/removed/status"], ["stdout: adds 'Raft Applied Index *'"]),
         D("A malformed parameter of `sys/health`, and a GET of `sys/step-down`, get an error that says what is wrong. Vault sends the "
           "same status with an empty list of errors.",
           ["*/health?standbyok=yes", "*/health?standbycode=x", "*/step-down by GET"], ["errors: [*] instead of []"]),
