@@ -54,13 +54,20 @@ def aws_engine(s):
     s.later("GET", "aws/static-creds/app", varies=("expiration",))
     due = s.read("aws/static-creds/app")["expiration"]
     keep_lease(s, s.client.read("aws/creds/User"), lambda _: aws.users() != ["app"])
-    s.later("POST", "sys/leases/revoke", {"lease_id": s.client.read("aws/sts/role").json["lease_id"], "sync": True})
+    session = s.client.read("aws/sts/role").json["lease_id"]
     for path in "creds/User", "sts/role":
         s.later("GET", f"aws/{path}", varies=("access_key", "secret_key", "security_token", "session_token", "arn", "ttl"))
 
     @s.checks.append
     def rotates_on_time(c):
         assert c.read("aws/static-creds/app").data["expiration"][:19] == due[:19]
+
+    @s.checks.append
+    def the_end_of_a_session_deletes_no_user(c):
+        aws.calls.clear()
+        for step in "lookup", "revoke":
+            c.must(c.write(f"sys/leases/{step}", lease_id=session, sync=True))
+        assert not aws.calls
 
 
 @part

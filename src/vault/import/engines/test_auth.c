@@ -175,6 +175,15 @@ static void github_is_not_asked_for_the_organization(void **state)
     expect("GET", "map/teams/dev", NULL, 200, "'value':'a,b'");
 }
 
+static void aws_roles_are_left_out_with_the_settings_that_restrict_them(void **state)
+{
+    begin("auth/m/", "aws");
+    put("config/client", "{'iam_server_id_header_value':'here','role_arn':'arn'}");
+    put("role/r", "{'auth_type':'iam','bound_iam_principal_arn_list':['arn:aws:iam::1:*']}");
+    IMPORT_OMITTING("role_arn", "role/r: the mount's settings");
+    expect("GET", "role/r", NULL, 404, NULL);
+}
+
 static void app_ids_are_imported_and_never_listed(void **state)
 {
     begin("auth/m/", "app-id");
@@ -197,6 +206,7 @@ int main(void)
         cmocka_unit_test_teardown(the_keys_of_an_issuer_are_not_fetched, end),
         cmocka_unit_test_teardown(a_known_provider_is_kept, end),
         cmocka_unit_test_teardown(github_is_not_asked_for_the_organization, end),
+        cmocka_unit_test_teardown(aws_roles_are_left_out_with_the_settings_that_restrict_them, end),
         cmocka_unit_test_teardown(app_ids_are_imported_and_never_listed, end),
     };
 
