@@ -127,6 +127,13 @@ def test_openapi_has_each_path_of_many_mounts_once(fresh):
     assert paths == sorted(set(paths)) and {f"/m{i}/keys/{{name}}" for i in range(3)} < set(paths)
 
 
+def test_openapi_of_one_mount_has_defaults_and_older_names(root):
+    paths = root.read("sys/internal/specs/openapi", mount="auth/token/").json["paths"]
+    assert all(path.startswith("/auth/token/") for path in paths)
+    fields = paths["/auth/token/roles/{role_name}"]["post"]["requestBody"]["content"]["application/json"]["schema"]["properties"]
+    assert fields["renewable"]["default"] is True and fields["period"]["deprecated"] and "deprecated" not in fields["token_period"]
+
+
 def test_openapi_lists_the_mounts_and_their_fields(fresh):
     c = fresh.client
     fresh.mount("kv", "kv", options={"version": "2"})

@@ -109,6 +109,17 @@ static bool is_captured(const struct route *r, const char *name)
     return false;
 }
 
+/* Durations and lists keep the text that a client would send. */
+static struct json *default_of(struct arena *a, const struct field *f)
+{
+    struct json *value;
+
+    if ((f->type == F_BOOL || f->type == F_INT) &&
+        json_parse(a, slice_str(f->def), &value, NULL) == 0)
+        return value;
+    return json_cstr(a, f->def);
+}
+
 static void add_body(struct arena *a, const struct route *r, struct json *operation)
 {
     struct json *properties = json_obj(a), *schema = json_obj(a), *type = json_obj(a);
@@ -120,6 +131,10 @@ static void add_body(struct arena *a, const struct route *r, struct json *operat
         struct json *s = schema_of(a, f->type);
         if (f->help)
             set_text(a, s, "description", f->help);
+        if (f->def)
+            json_set_cstr(s, "default", default_of(a, f));
+        if (f->newer)
+            json_set_cstr(s, "deprecated", json_bool(a, true));
         json_set_cstr(properties, f->name, s);
     }
     if (!properties->n)
@@ -246,6 +261,7 @@ static void add_head(struct request *rq)
 static int read_document(struct request *rq)
 {
     struct json *paths = json_obj(rq->arena);
+    const struct slice only = req_str(rq, "mount");
     const struct mounts *mounts;
     int r = mounts_get(&rq->root, &mounts);
 
@@ -255,7 +271,7 @@ static int read_document(struct request *rq)
     add_head(rq);
     for (size_t i = 0; i < mounts_count(mounts); i++) {
         const struct mount *m = mounts_nth(mounts, i);
-        if (m->engine && !m->tainted && mount_listed(rq, m))
+        if (m->engine && !m->tainted && (!only.n || slice_eq(only, m->path)) && mount_listed(rq, m))
             add_mount(rq, m, paths);
     }
     json_sort(paths);
@@ -263,9 +279,11 @@ static int read_document(struct request *rq)
     return 0;
 }
 
-static const struct field openapi_fields[] = {{"context", F_STR, NULL, "Accepted"},
-                                              {"generic_mount_paths", F_BOOL, NULL, "Accepted"},
-                                              {NULL, F_END}};
+static const struct field openapi_fields[] = {
+    {"context", F_STR, NULL, "Accepted"},
+    {"generic_mount_paths", F_BOOL, NULL, "Accepted"},
+    {"mount", F_STR, NULL, "Describes only this mount, such as auth/ldap/"},
+    {NULL, F_END}};
 
 const struct route openapi_routes[] = {{"internal/specs/openapi", .read = read_document,
                                         .write = read_document, .fields = openapi_fields,
