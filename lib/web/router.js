@@ -85,7 +85,7 @@ export function clearPage() {
 function draw({title, body, above, tabs, actions, narrow}) {
   const heading = h('h1', {tabindex: -1}, title);
   const tab = (/** @type {[string, string]} */ [label, href]) =>
-    h('a', {href, 'aria-current': href.split('?')[0] === location.pathname && 'page'}, label);
+    h('a', {href, 'aria-current': href.split('?')[0] === location.pathname.replace(/\/$/, '') && 'page'}, label);
   document.title = `${title} · ${document.body.dataset.product}`;
   byId('main').classList.toggle('narrow', Boolean(narrow));
   put(byId('main'),

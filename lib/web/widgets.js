@@ -117,7 +117,7 @@ export const dangerButton = (verb, question, action) =>
   button(verb, async () => await confirmed(verb, question) && action(), {class: 'risky'});
 
 /** @param {string} text */
-async function copy(text) {
+export async function copy(text) {
   if (!navigator.clipboard) throw new Error('The browser allows copying only over HTTPS. Select the text instead.');
   await navigator.clipboard.writeText(text);
   toast('Copied.');

@@ -25,8 +25,8 @@ WIDE, NARROW = 1200, 375
 FLAGS = ["--headless", "--remote-debugging-pipe", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-extensions", "--disable-dev-shm-usage", "--no-proxy-server",
          "--password-store=basic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--lang=en-US"]
-CONTROLS = ("button", "link", "textbox", "searchbox", "combobox", "progressbar", "dialog")
-KEY_CODES = {"Enter": 13, "Escape": 27, "Tab": 9, "Backspace": 8}
+CONTROLS = ("button", "link", "textbox", "searchbox", "combobox", "checkbox", "progressbar", "dialog")
+KEY_CODES = {"Enter": 13, "Escape": 27, "Tab": 9, "Backspace": 8, " ": 32}
 
 
 class ProtocolError(Exception):
@@ -167,8 +167,8 @@ class Tab:
         return self
 
     def press(self, name, index=0):
-        """A button or a link."""
-        self._focus(("button", "link"), name, index)
+        """A button, a link, or what unfolds a part."""
+        self._focus(("button", "link", "DisclosureTriangle"), name, index)
         return self.key("Enter")
 
     def confirm(self, name):
@@ -182,6 +182,10 @@ class Tab:
         self.js("document.activeElement.select()")
         self.call("Input.insertText", text=text)
         return self
+
+    def tick(self, name):
+        self._focus(("checkbox",), name, 0)
+        return self.key(" ")
 
     def choose(self, name, value):
         self._focus(("combobox",), name, 0)

@@ -94,7 +94,7 @@ def test_a_secret_is_created_edited_compared_and_restored(vault, root, ui):
     assert ui.press("Show password").check("kv-secret").value("password") == "first"
 
     mask = "getComputedStyle(document.querySelector('textarea')).webkitTextSecurity"
-    assert ui.press("Edit").shows("Show values").js(mask) == "disc" and ui.press("Show values").js(mask) == "none"
+    assert ui.press("Edit").shows("Edit database", "Show values").js(mask) == "disc" and ui.press("Show values").js(mask) == "none"
     ui.type("Value", "second").press("Save").press("Compare").shows("changed", "same")
     ui.press("Show password of version 1").press("Show password of version 2").shows("first", "second").check("kv-compare")
     ui.press("Versions").shows("newest").check("kv-versions").confirm("Restore version 1").shows("Version 1 is restored", "Path in the API")
@@ -201,10 +201,11 @@ def test_a_long_list_comes_page_by_page(vault, root, ui):
 def test_a_team_finds_its_secrets_and_learns_why_others_are_closed(vault, root, ui):
     for path in "team/web/DB-main", "team/web/other", "team/closed/db", "else/db":
         put(root, path, v="1")
-    ui.enter(vault, "secrets/secret/kv/list", vault.token("team")["client_token"]).shows("You may not list", "team/").check("kv-denied")
+    ui.enter(vault, "secrets/secret/kv/list", vault.token("team")["client_token"]).shows("What your policies give you", "team/").check("kv-team")
     ui.type("Search all below", "db").key("Enter").shows("Found 1 secret.", "team/web/DB-main", "may not list 2 directories").check("kv-search")
-    ui.press("team/web/DB-main").confirm("Delete").shows("You may not delete", 'of policy "team"')
-    ui.press("Policies").press("What a token may do").type("Path", "secret/team/closed").choose("Capability", "list").press("Explain")
+    assert "Delete" not in ui.press("team/web/DB-main").shows("Edit").text
+    ui.visit(vault, "secrets/secret/kv/team%2Fweb%2Fother/metadata/versions").shows("You may not read", 'of policy "team"')
+    ui.press("Policies").type("Path", "secret/team/closed").choose("Capability", "list").press("Explain")
     ui.shows('policy "team" says deny', "secret/data/team/*").check("explain")
 
 
@@ -212,6 +213,7 @@ def test_a_policy_is_written_changed_and_deleted(vault, root, ui):
     ui.enter(vault, "policies/acl").press("Create policy").type("Name", "Team").type("Rules", 'path "a" {').press("Save").shows("exists already")
     ui.type("Name", "New").press("Save").shows("line 1").check("policy-edit").type("Rules", f"# {MARKUP}\n{TEAM}").press("Save").shows(MARKUP)
     ui.press("Edit").type("Rules", TEAM).press("Save").shows("Delete").check("policy")
+    assert ui.js("['pre', 'pre .risky'].map(part => document.querySelector(part).textContent)") == [TEAM, '"deny"']
     assert root.read("sys/policies/acl/new").data["policy"] == TEAM
     ui.confirm("Delete").shows("The policy is deleted")
     assert root.read("sys/policies/acl/new").status == 404
@@ -228,18 +230,24 @@ def test_a_certificate_is_issued_and_revoked(vault, root, ui, tmp_path):
               for name, words in (("Private key", ["pkey", "-pubout"]), ("Certificate", ["x509", "-pubkey", "-noout"]))]
     assert public[0] == public[1]
     ui.press("pki").press("Certificates").shows("a.example.com", "Example CA", "valid").check("pki-certificates")
-    serial = ui.js("[...document.querySelectorAll('tr')].find(row => row.innerText.includes('a.example.com')).cells[0].innerText")
-    ui.press(serial).shows("10.0.0.1, fd00:0:0:0:0:0:0:1", "Example CA").confirm("Revoke").shows("Revoked")
+    assert ui.text.index("a.example.com") < ui.text.index("Example CA")
+    serial = ui.js("document.querySelector('td code').title")
+    ui.press("a.example.com").shows("10.0.0.1, fd00:0:0:0:0:0:0:1", "Example CA").confirm("Revoke").shows("Revoked")
     assert root.list("pki/certs/revoked").data["keys"] == [serial]
 
 
-def test_certificates_are_found_by_the_beginning_of_their_serial_numbers(vault, root, ui):
+def test_certificates_are_found_by_name_or_among_many_by_serial_number(vault, root, ui):
     vault.mount("serials", "pki")
     root.must(root.write("serials/root/generate/internal", common_name="ca", key_type="ec", ttl="2h"))
     root.must(root.write("serials/roles/r", allow_any_name=True, key_type="ec", ttl="1h"))
-    serials = [root.write("serials/issue/r", common_name="a").data["serial_number"] for _ in range(10)]
-    ui.enter(vault, "secrets/serials/pki/certificates").type("Name begins with", serials[0][:12]).key("Enter")
-    ui.until("one row", lambda: ui.text.strip().endswith("1 to 1") and serials[0] in ui.text)
+    serials = [root.write("serials/issue/r", common_name=f"host{i}", ttl=3000 - 200 * i).data["serial_number"] for i in range(10)]
+    ui.enter(vault, "secrets/serials/pki/certificates").shows("host0")
+    assert ui.js("[...document.querySelectorAll('td a')].map(a => a.text)") == [f"host{i}" for i in range(9, -1, -1)] + ["ca"]
+    ui.type("Name begins with", "HOST3").key("Enter").until("one row", lambda: ui.text.strip().endswith("1 to 1") and "host3" in ui.text)
+    for _ in range(290):
+        root.must(root.write("serials/issue/r", common_name="other"))
+    ui.press("Certificates").shows("more than 300").type("Name begins with", serials[0][:12]).key("Enter")
+    ui.until("one row", lambda: ui.text.strip().endswith("1 to 1") and "host0" in ui.text)
 
 
 def test_transit(vault, root, ui):
@@ -391,7 +399,8 @@ def test_an_application_signs_its_users_in_at_vaults_provider(vault, root, ui):
         authorize(prompt="none", redirect_uri=f"{app.url}/other").shows("redirect_uri is not allowed")
         authorize(prompt="none")
         assert (returned()["error"], returned()["state"]) == ("login_required", "a b")
-        authorize().choose("Method", "token").type("Token", provider.token).key("Enter")
+        authorize().shows(f"The application at {app.url.removeprefix('http://')} asks").check("provider")
+        ui.choose("Method", "token").type("Token", provider.token).key("Enter")
         query = returned()
         assert (query["own"], query["state"]) == ("1", "a b")
         root.must(root.write(f"{provider.path}/token", by="", client_id=provider.client_id, client_secret=provider.secret,

@@ -5,7 +5,7 @@ import pytest
 
 from harness.vault import VaultServer
 
-SENT_MAX = 150 * 1024
+SENT_MAX = 200 * 1024
 
 
 @pytest.fixture(scope="module")

@@ -2,7 +2,7 @@
 import {encodePath} from './router.js';
 import {keepSession, renewalTime, session} from './session.js';
 
-/** @typedef {{body?: object, query?: Record<string, string | number> | URLSearchParams, token?: string}} Options */
+/** @typedef {{body?: object, query?: Record<string, string | number> | URLSearchParams, token?: string, headers?: object}} Options */
 
 /** The server gives a request 90 s, and knows better than we do what went wrong. */
 const TIMEOUT_MS = 95_000;
@@ -39,7 +39,7 @@ function describe(status, body) {
 }
 
 /** One request. @param {string} method @param {string} path Not encoded. @param {Options} options @returns {Promise<any>} */
-export async function send(method, path, {body, query, token} = {}) {
+export async function send(method, path, {body, query, token, headers} = {}) {
   const search = new URLSearchParams(/** @type {Record<string, string>} */ (query));
   let response, text;
   // Some proxies refuse the method LIST.
@@ -47,7 +47,7 @@ export async function send(method, path, {body, query, token} = {}) {
   try {
     response = await fetch(`/v1/${encodePath(path)}?${search}`, {
       method: method === 'LIST' ? 'GET' : method, body: body && JSON.stringify(body), redirect: 'manual', cache: 'no-store',
-      headers: {'Content-Type': 'application/json', ...token && {'X-Vault-Token': token}}, signal: AbortSignal.timeout(TIMEOUT_MS),
+      headers: {'Content-Type': 'application/json', ...token && {'X-Vault-Token': token}, ...headers}, signal: AbortSignal.timeout(TIMEOUT_MS),
     });
     text = await response.text();
   } catch {
@@ -113,7 +113,7 @@ export async function call(method, path, options = {}) {
 }
 
 /** @param {string} path @param {Options['query']} [query] */
-export const read = async (path, query) => (await call('GET', path, {query})).data;
+export const read = async (path, query) => (await call('GET', path, {query}))?.data;
 
 /** @param {string} path @param {object} body */
 export const write = async (path, body = {}) => (await call('POST', path, {body}))?.data;
@@ -123,6 +123,20 @@ export function absent(error) {
   if (hasStatus(error, 404) && !error.body?.errors?.length && error.body) return null;
   throw error;
 }
+
+/** The same for a request that the user's policies refuse. @param {unknown} error */
+export function denied(error) {
+  if (hasStatus(error, 403)) return null;
+  throw error;
+}
+
+/**
+ * @param {string} key "secret" or "auth".
+ * @param {boolean} all Whether to try for those too in which the user may do nothing.
+ * @returns {Promise<Record<string, any>>}
+ */
+export const mountTable = async (key, all) =>
+  (all && await read(key === 'auth' ? 'sys/auth' : 'sys/mounts').catch(denied)) || (await read('sys/internal/ui/mounts'))[key];
 
 /** @param {string} path @param {Options['query']} [query] @returns {Promise<string[]>} */
 export const list = async (path, query) => (await call('LIST', path, {query}).catch(absent))?.data.keys ?? [];

@@ -2,8 +2,9 @@
 import {absent, call, hasStatus, write} from './api.js';
 import {badge, card, facts, linkButton, notice, time} from './dom.js';
 import {createPage, editPage} from './kv_edit.js';
-import {listPage} from './kv_list.js';
+import {listPage, shortcuts} from './kv_list.js';
 import {comparePage, restoreButton, textOf, versionsPage} from './kv_versions.js';
+import {may, rulesBelow} from './rights.js';
 import {encodePath, go, refresh, url} from './router.js';
 import {dangerButton, toast, value} from './widgets.js';
 
@@ -93,10 +94,12 @@ async function showPage(secret, {query}) {
   const wanted = Number(query.get('version')), [found, newest] = await Promise.all([secret.read(wanted), wanted ? secret.read() : null]);
   if (!found) return {...secret.frame(), body: [notice('warn', `There is no such ${wanted ? 'version' : 'secret'}.`)]};
   const {data, metadata} = found, current = (newest ?? found).metadata?.version, old = metadata?.version !== current;
+  const [edits, deletesNewest, deletesAny, hasHistory] = await Promise.all([may('update', secret.api('data')), may('delete', secret.api('data')),
+    secret.versioned && may('update', secret.api('delete')), may('read', secret.api('metadata'))]);
   return {
-    ...secret.frame(),
-    actions: [data && deleteButton(secret, metadata?.version),
-      old ? data && restoreButton(secret, metadata.version, current, 'primary') : linkButton(secret.address('edit'), 'Edit', 'primary')],
+    ...secret.frame(), ...!hasHistory && {tabs: undefined},
+    actions: [data && (deletesAny || (deletesNewest && !old)) && deleteButton(secret, metadata?.version),
+      edits && (old ? data && restoreButton(secret, metadata.version, current, 'primary') : linkButton(secret.address('edit'), 'Edit', 'primary'))],
     body: [
       old && notice('warn', `This is version ${metadata.version}. The newest is ${current}.`),
       data ? card('', Object.keys(data).length ? facts(Object.entries(data).map(([key, stored]) => [key, value(key, textOf(stored), {secret: true})])) : 'The secret is empty.')
@@ -111,13 +114,13 @@ async function showPage(secret, {query}) {
 }
 
 /**
- * @param {(secret: Secret, visit: import('./router.js').Visit) => import('./router.js').Outcome} page
+ * @param {(secret: Secret, visit: import('./router.js').Visit) => import('./mounts.js').Part} page
  * @returns {import('./mounts.js').MountRoutes[0][1]}
  */
 const of = page => (mount, visit) => page(new Secret(mount, visit.args.name ?? visit.query.get('initialKey') ?? ''), visit);
 
 /** @type {import('./mounts.js').MountRoutes} */
-export const kv1Routes = [['list/*name', of(listPage)], ['create/*name', of(createPage)], ['show/*name', of(showPage)], ['edit/*name', of(editPage)]];
+const kv1Routes = [['list/*name', of(listPage)], ['create/*name', of(createPage)], ['show/*name', of(showPage)], ['edit/*name', of(editPage)]];
 
 /** A directory's address ends with a slash, which tells "list/details/" from the page of a secret that is called "list". */
 const notDirectory = '(?!/)';
@@ -126,7 +129,7 @@ const notDirectory = '(?!/)';
 const leadTo = page => of((secret, {query}) => secret.address(page) + (query.size ? `?${query}` : ''));
 
 /** @type {import('./mounts.js').MountRoutes} */
-export const kv2Routes = [
+const kv2Routes = [
   ['kv/list', of(listPage)], ['kv/create', of(createPage)],
   [`kv/:name/details${notDirectory}`, of(showPage)], [`kv/:name/details/edit${notDirectory}`, of(editPage)],
   [`kv/:name/metadata/versions${notDirectory}`, of(versionsPage)], [`kv/:name/metadata/diff${notDirectory}`, of(comparePage)],
@@ -135,3 +138,7 @@ export const kv2Routes = [
   ['kv/:name/directory', leadTo('list')], ['kv/:name(/.*)?', leadTo('show')],
   ['show/*name', leadTo('show')], ['list/*name', leadTo('list')], ['edit/*name', leadTo('edit')],
 ];
+
+/** @type {import('./mounts.js').View[]} */
+export const [kv1View, kv2View] = [kv1Routes, kv2Routes].map(routes =>
+  ({label: 'Secrets', routes, offered: async mount => (await rulesBelow(mount.path)).length, shortcuts: mount => shortcuts(new Secret(mount, ''))}));

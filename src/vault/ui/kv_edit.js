@@ -125,7 +125,7 @@ export function createPage(directory) {
 export async function editPage(secret) {
   const found = await secret.read();
   if (!found) return secret.address('show');
-  return {...secret.frame(), tabs: undefined, body: [secretForm(found.data ?? {}, async data => {
+  return {...secret.frame(), title: `Edit ${secret.title}`, tabs: undefined, body: [secretForm(found.data ?? {}, async data => {
     if (secret.versioned) await writeAfter(secret, data, found.metadata.version);
     else if (JSON.stringify(await secret.read()) === JSON.stringify(found)) await write(secret.api('data'), data);
     else throw new Error(CHANGED);

@@ -2,6 +2,7 @@
 import {call, read, write} from './api.js';
 import {badge, bar, card, h, link, notice, table, time} from './dom.js';
 import {writeAfter} from './kv_edit.js';
+import {may} from './rights.js';
 import {go, refresh} from './router.js';
 import {button, confirmed, dangerButton, field, form, select, toast, value} from './widgets.js';
 
@@ -27,7 +28,7 @@ export const restoreButton = (secret, version, current, style) => button('Restor
 }, {class: style, 'aria-label': `Restore version ${version}`});
 
 /** @param {Secret} secret @param {number} version @param {string} state @param {number} current */
-function actionsOf(secret, version, state, current) {
+async function actionsOf(secret, version, state, current) {
   /** @param {'undelete' | 'destroy'} verb @param {string} outcome */
   const change = (verb, outcome) => async () => {
     await write(secret.api(verb), {versions: [version]});
@@ -37,22 +38,23 @@ function actionsOf(secret, version, state, current) {
   const destroy = dangerButton('Destroy', `The data of version ${version} is removed for good.`, change('destroy', 'destroyed'));
   destroy.classList.add('small');
   destroy.ariaLabel = `Destroy version ${version}`;
-  return bar(state === 'readable' && version !== current && restoreButton(secret, version, current, 'small'),
-    state === 'deleted' && button('Undelete', change('undelete', 'readable again'), {class: 'small', 'aria-label': `Undelete version ${version}`}),
-    state !== 'destroyed' && destroy);
+  const [restores, undeletes, destroys] = await Promise.all([secret.api('data'), secret.api('undelete'), secret.api('destroy')].map(path => may('update', path)));
+  return bar(restores && state === 'readable' && version !== current && restoreButton(secret, version, current, 'small'),
+    undeletes && state === 'deleted' && button('Undelete', change('undelete', 'readable again'), {class: 'small', 'aria-label': `Undelete version ${version}`}),
+    destroys && state !== 'destroyed' && destroy);
 }
 
 /** @param {Secret} secret */
 export async function versionsPage(secret) {
   const {versions, current_version: current} = await read(secret.api('metadata'));
-  const rows = Object.entries(versions).reverse().map(([number, version]) => {
+  const rows = await Promise.all(Object.entries(versions).reverse().map(async ([number, version]) => {
     const state = stateOf(version), newest = Number(number) === current;
     return [link(`${secret.address('show')}?version=${number}`, `Version ${number}`),
       state === 'readable' ? newest && badge('newest', 'good') : badge(state, state === 'deleted' ? 'warn' : 'bad'),
-      time(version.created_time), version.created_by?.actor, actionsOf(secret, Number(number), state, current)];
-  });
+      time(version.created_time), version.created_by?.actor, await actionsOf(secret, Number(number), state, current)];
+  }));
   return {...secret.frame(), body: [table(['Version', 'State', 'Written', 'By', 'Actions'], rows)], actions: [
-    dangerButton('Delete all versions', `${secret.name} is removed for good, with all its versions.`, async () => {
+    await may('delete', secret.api('metadata')) && dangerButton('Delete all versions', `${secret.name} is removed for good, with all its versions.`, async () => {
       await call('DELETE', secret.api('metadata'));
       toast('The secret is removed.');
       await go(secret.parents.at(-1)?.address('list') ?? '');

@@ -1,7 +1,8 @@
 // Leases: their directories, and renewing and revoking them.
 import {call, hasStatus, pagesOf, write} from './api.js';
-import {card, duration, facts, link, notice, time} from './dom.js';
+import {card, duration, facts, link, notice, table, time} from './dom.js';
 import {pagedList} from './pager.js';
+import {grantsBelow, may} from './rights.js';
 import {encodePath, go, refresh} from './router.js';
 import {dangerButton, input, lineForm, toast, value} from './widgets.js';
 
@@ -26,14 +27,16 @@ export async function leasesPage({args: {prefix = ''}}) {
   const id = input('', {required: true}), open = lineForm('ID of a lease', id, 'Open', () => go(leaseAddress(id.value.trim())));
   try {
     const body = [await pagedList(pagesOf(`sys/leases/lookup/${prefix}`), ['Lease'], name => [link(leaseAddress(prefix + name), name)], 'There is no lease here.', open)];
-    return {...frame(prefix), body, actions: [prefix && dangerButton('Revoke all', `All secrets and tokens with a lease below ${prefix} stop working.`, async () => {
+    return {...frame(prefix), body, actions: [prefix && await may('update sudo', `sys/leases/revoke-prefix/${prefix.slice(0, -1)}`) && dangerButton('Revoke all', `All secrets and tokens with a lease below ${prefix} stop working.`, async () => {
       await write(`sys/leases/revoke-prefix/${prefix.slice(0, -1)}`, {sync: true});
       toast('The leases are revoked.');
       await go(leaseAddress(''));
     })]};
   } catch (error) {
     if (!hasStatus(error, 403)) throw error;
-    return {...frame(prefix), body: [notice('warn', error.message), open]};
+    const named = (await grantsBelow(`sys/leases/lookup/${prefix}`, 'list sudo')).map(rest => rest.replace(/[^/]*\*.*/, '')).filter(Boolean);
+    return {...frame(prefix), body: [named.length ? table(['Lease'], named.map(name => [link(leaseAddress(prefix + name), name)]))
+      : notice('', 'Your policies let you open a lease by its ID.'), open]};
   }
 }
 
@@ -49,8 +52,8 @@ export async function leasePage({args: {id}}) {
     ...frame(id),
     body: [card('', facts([['ID', value('ID', id)], ['Issued', time(lease.issue_time)], ['Renewed', time(lease.last_renewal)],
       ['Ends', time(lease.expire_time)], ['Time left', lease.expire_time && duration(lease.ttl)]])),
-    lease.renewable && card('', lineForm('New lifetime, from now', increment, 'Renew', renew))],
-    actions: [dangerButton('Revoke', 'The secret or token of this lease stops working.', async () => {
+    lease.renewable && await may('update', 'sys/leases/renew') && card('', lineForm('New lifetime, from now', increment, 'Renew', renew))],
+    actions: [await may('update', 'sys/leases/revoke') && dangerButton('Revoke', 'The secret or token of this lease stops working.', async () => {
       await write('sys/leases/revoke', {lease_id: id, sync: true});
       toast('The lease is revoked.');
       await go(leaseAddress(id.replace(/[^/]*$/, '')), true);

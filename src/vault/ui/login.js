@@ -1,7 +1,7 @@
 // Signing in with each auth method, also with a second factor, and signing out.
 import {hasStatus, send} from './api.js';
 import {card, h, notice, put} from './dom.js';
-import {clearPage, go, here, url} from './router.js';
+import {clearPage, go, here, match, url} from './router.js';
 import {forgetSession, keepSession, renewalTime} from './session.js';
 import {dialog, field, form, input, select, toast} from './widgets.js';
 
@@ -141,10 +141,21 @@ async function loginForm(next, wanted, done, others = []) {
 /** @param {string} next */
 export const loginAddress = next => next === '/ui/' ? '/ui/vault/auth' : url`/ui/vault/auth?redirect_to=${next}`;
 
+/**
+ * The application that has sent the user to vault's OIDC provider. Its address is what counts, since the code goes nowhere else.
+ * @param {string} next
+ */
+function applicationOf(next) {
+  const {pathname, searchParams} = new URL(next, location.origin), targets = searchParams.getAll('redirect_uri');
+  if (!match('/ui/vault/identity/oidc/provider/[^/]+/authorize', pathname) || targets.length !== 1 || !URL.canParse(targets[0])) return null;
+  const {protocol, host} = new URL(targets[0]);
+  return notice('', 'The application at ', h('b', {}, /^https?:$/.test(protocol) ? host : protocol), ' asks who you are. You return there after signing in.');
+}
+
 /** @param {Visit} visit */
 export async function loginPage({query}) {
   const next = ownPage(query.get('redirect_to'));
-  return {title: 'Sign in', narrow: true, body: [card('', await loginForm(next, query.get('with') ?? '', () => go(next, true)))]};
+  return {title: 'Sign in', narrow: true, body: [applicationOf(next), card('', await loginForm(next, query.get('with') ?? '', () => go(next, true)))]};
 }
 
 export async function loginDialog() {

@@ -1,15 +1,18 @@
-// vault's web UI: its addresses, which are those of HashiCorp's Vault, and the bar above every page.
+// vault's web UI: its addresses, which begin as those of HashiCorp's Vault do, and the bar above every page.
 import {remedies} from './api.js';
 import {authorizePage} from './authorize.js';
-import {byId, h, link, notice, put} from './dom.js';
+import {bar, byId, h, link, notice, update} from './dom.js';
 import {leasePage, leasesPage} from './leases.js';
 import {loginAddress, loginDialog, loginPage, oidcCallback, signOut} from './login.js';
-import {mountPage, mountsPage} from './mounts.js';
+import {ACCESS, SECRETS, enablePage, mountPage, mountsPage, offeredViews} from './mounts.js';
+import {IDENTITY, peoplePage} from './people.js';
 import {explainPage, policiesPage, policyEditPage, policyPage} from './policies.js';
+import {forgetRules, may, rulesBelow, those} from './rights.js';
 import {clearPage, here, match, refresh, start} from './router.js';
 import {sealStatus, sealedPage, serverPage, unsealDialog} from './seal.js';
 import {session} from './session.js';
-import {button} from './widgets.js';
+import {button, copy, dialog, toast, value} from './widgets.js';
+import {unwrapPage, wrapPage} from './wrapping.js';
 
 /** @typedef {import('./router.js').Visit} Visit */
 /** @typedef {[string, (visit: Visit) => import('./router.js').Outcome][]} Routes The patterns are below /ui/vault. */
@@ -25,20 +28,49 @@ const OPEN = [
 ];
 /** @type {Routes} */
 const SIGNED_IN = [
-  ['secrets(-engines)?', mountsPage], ['secrets(-engines)?/:mount(/.*)?', mountPage],
+  ['secrets(-engines)?', () => mountsPage(SECRETS)], ['secrets(-engines)?/:mount(/.*)?', visit => mountPage(SECRETS, visit)],
+  ['settings/mount-secret-backend', () => enablePage(SECRETS)], ['settings/auth/enable', () => enablePage(ACCESS)],
   ['policies(/acl)?', policiesPage], ['policies/acl/create', policyEditPage], ['policies/explain', explainPage],
   ['policy/acl/:name', policyPage], ['policy/acl/:name/edit', policyEditPage],
-  ['access(/leases)?', leasesPage], ['access/leases/list/*prefix', leasesPage], ['access/leases/show/*id', leasePage],
-  ['(dashboard|settings/seal)', serverPage],
+  ['access/leases', leasesPage], ['access/leases/list/*prefix', leasesPage], ['access/leases/show/*id', leasePage],
+  ['access/identity(/.*)?', peoplePage], ['access', () => mountsPage(ACCESS)], ['access/:mount(/.*)?', visit => mountPage(ACCESS, visit)],
+  ['tools(/wrap)?', wrapPage], ['tools/unwrap', unwrapPage], ['(dashboard|settings/seal|storage/raft)', serverPage],
 ];
-/** The label, the address, and what the addresses of its pages begin with. */
-const MENU = [['Secrets', HOME, HOME], ['Policies', '/ui/vault/policies/acl', '/ui/vault/polic'],
-  ['Leases', '/ui/vault/access/leases', '/ui/vault/access'], ['Server', '/ui/vault/dashboard', '/ui/vault/dashboard']];
+/** @type {[string, string, RegExp, (() => Promise<unknown>)?][]} The label, the address, those of its pages, and whether it has anything for the user. */
+const MENU = [
+  ['Secrets', 'secrets', /^(secrets|settings\/mount)/],
+  ['Access', 'access', /^(access(?!\/(identity|leases)(\/|$))|settings\/auth)/,
+    async () => await may('read', 'sys/auth') || (await rulesBelow('auth/')).some(rest => !/^token\/(?!roles|\*)/.test(rest))],
+  ['People', 'access/identity', /^access\/identity(\/|$)/, async () => (await offeredViews(IDENTITY)).length],
+  ['Policies', 'policies/acl', /^polic/],
+  ['Leases', 'access/leases', /^access\/leases(\/|$)/, async () => (await rulesBelow('sys/leases/lookup/', 'sudo')).length],
+  ['Tools', 'tools/wrap', /^tools/, () => may('update', 'sys/wrapping/wrap')],
+  ['Server', 'dashboard', /^(dashboard|settings\/seal|storage)/],
+];
+const FOR_ALL = MENU.filter(([, , , offered]) => !offered);
+let menu = FOR_ALL;
 
 /** @param {import('./session.js').Session | null} user */
 function drawBar(user) {
-  put(byId('menu'), user && MENU.map(([label, href, start]) => h('a', {href, 'aria-current': location.pathname.startsWith(start) && 'true'}, label)));
-  put(byId('user'), user && [h('span', {class: 'quiet'}, user.name), button('Sign out', signOut, {class: 'small'})]);
+  const place = location.pathname.slice('/ui/vault/'.length);
+  if (!user) menu = FOR_ALL;
+  update(byId('menu'), user && menu.map(([label, address, pages]) => h('a', {href: `/ui/vault/${address}`, 'aria-current': pages.test(place) && 'true'}, label)));
+  update(byId('user'), user && [h('span', {class: 'quiet'}, user.name), button('Copy token', copyToken, {class: 'small'}), button('Sign out', signOut, {class: 'small'})]);
+}
+
+/** Without HTTPS there is no clipboard, and the token is shown for selecting. */
+function copyToken() {
+  const {token = '', made} = session() ?? {};
+  return copy(token).then(() => made && toast('Copied. Signing out revokes this token.'),
+    () => dialog('Your token', (_, cancel) => [value('token', token, {secret: true}), bar(cancel)]));
+}
+
+/** After a failure, which the page reports too, the menu stays as it is. @param {AbortSignal} signal */
+async function updateMenu(signal) {
+  const offered = await those(MENU, ([, , , test]) => test?.() ?? true).catch(() => menu);
+  if (signal.aborted) return;
+  menu = offered;
+  drawBar(session());
 }
 
 /** @param {Routes} routes @param {Visit} visit */
@@ -56,7 +88,12 @@ async function pageOf(visit) {
   drawBar(open ? null : session());
   if (open) return open;
   if (!session()) return loginAddress(isRoot ? '/ui/' : here());
-  return isRoot ? HOME : find(SIGNED_IN, visit) ?? {title: 'Not found', body: [notice('', 'There is no such page. ', link(HOME, 'Go to the secrets.'))]};
+  if (isRoot) return HOME;
+  forgetRules();
+  const menuDrawn = updateMenu(visit.signal), page = await find(SIGNED_IN, visit);
+  // The server's page has to open without an active node.
+  if (!location.pathname.endsWith('/dashboard')) await menuDrawn;
+  return page ?? {title: 'Not found', body: [notice('', 'There is no such page. ', link(HOME, 'Go to the secrets.'))]};
 }
 
 remedies.signIn = () => loginDialog().finally(() => drawBar(session()));

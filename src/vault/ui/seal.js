@@ -1,6 +1,8 @@
 // The server's state, sealing it, and unsealing it with a share from each holder.
 import {send, write} from './api.js';
 import {badge, card, code, facts, h, notice, put} from './dom.js';
+import {raftPeers} from './raft.js';
+import {may} from './rights.js';
 import {refresh} from './router.js';
 import {dangerButton, dialog, field, form, input} from './widgets.js';
 
@@ -60,9 +62,12 @@ export async function unsealDialog() {
 export async function serverPage() {
   const [status, leader] = await Promise.all([sealStatus(), send('GET', 'sys/leader')]);
   const active = !leader.ha_enabled || leader.is_self;
+  // The rest needs an active node. This page matters most when there is none.
+  const served = active || leader.leader_address, [peers, seals] = await Promise.all([
+    served && status.storage_type === 'raft' && raftPeers().catch(error => notice('bad', error.message)), served && may('update sudo', 'sys/seal').catch(() => true)]);
   return {title: 'Server', body: [card('', facts([
     ['State', active ? badge('active', 'good') : badge('standby')], ['Active node', !active && (leader.leader_address || badge('none', 'bad'))],
     ['Cluster', status.cluster_name], ['Storage', status.storage_type], ['Seal', status.type],
     ['Key shares', `${status.t} of ${status.n} are needed`], ['API version', status.version],
-  ]))], actions: [dangerButton('Seal', 'The active node stops serving all clients until it is unsealed again.', () => write('sys/seal').then(refresh))]};
+  ])), peers], actions: [seals && dangerButton('Seal', 'The active node stops serving all clients until it is unsealed again.', () => write('sys/seal').then(refresh))]};
 }

@@ -1,14 +1,13 @@
-// The transit engine: its keys, and what can be done with one.
-import {absent, hasStatus, read, write} from './api.js';
-import {card, facts, fromBase64, h, linkButton, notice, put, toBase64} from './dom.js';
-import {namesAt} from './names.js';
-import {go, refresh, url} from './router.js';
-import {button, confirmed, field, form, input, select, textarea, toast, value} from './widgets.js';
+// What can be done with a key of the transit engine.
+import {write} from './api.js';
+import {card, facts, fromBase64, h, notice, put, toBase64} from './dom.js';
+import {may, those} from './rights.js';
+import {field, form, select, textarea, value} from './widgets.js';
 
 /** @typedef {import('./mounts.js').Mount} Mount */
 /** @typedef {{name: string, label: string, encoded?: boolean}} Input One that is encoded is sent in Base64. */
 
-const KEY_TYPES = ['aes256-gcm96', 'aes128-gcm96', 'chacha20-poly1305', 'ed25519', 'ecdsa-p256', 'ecdsa-p384', 'ecdsa-p521', 'rsa-2048', 'rsa-3072', 'rsa-4096'];
+export const KEY_TYPES = ['aes256-gcm96', 'aes128-gcm96', 'chacha20-poly1305', 'ed25519', 'ecdsa-p256', 'ecdsa-p384', 'ecdsa-p521', 'rsa-2048', 'rsa-3072', 'rsa-4096'];
 const CIPHERTEXT = {name: 'ciphertext', label: 'Ciphertext'}, TEXT = {name: 'input', label: 'Text', encoded: true};
 const CONTEXT = {name: 'context', label: 'Context', encoded: true};
 
@@ -33,30 +32,13 @@ const ACTIONS = {
   hmac: {label: 'HMAC', inputs: [TEXT], result: data => shown('HMAC', data.hmac)},
 };
 
-/** @param {Mount} mount @param {string} key */
-const addressOf = (mount, key) => mount.address + url`/show/${key}`;
+export const TRANSIT_PATHS = Object.keys(ACTIONS).map(verb => `${verb}/{}`);
 
-/** @param {Mount} mount */
-async function keysPage(mount) {
-  return {title: mount.above[1][0], above: mount.above.slice(0, 1), actions: [linkButton(`${mount.address}/create`, 'Create key', 'primary')],
-    body: [await namesAt(`${mount.path}keys`, 'Key', key => addressOf(mount, key))]};
-}
-
-/** @param {Mount} mount */
-function createPage(mount) {
-  const name = input('', {required: true, autofocus: true, pattern: '[^\\/]+'}), type = select(KEY_TYPES);
-  return {title: 'New key', above: mount.above, body: [card('', form('Create', async () => {
-    const key = name.value.trim(), path = `${mount.path}keys/${key}`;
-    if (await read(path).catch(error => hasStatus(error, 403) ? null : absent(error))) throw new Error('A key with this name exists already.');
-    await write(path, {type: type.value});
-    await go(addressOf(mount, key), true);
-  }, [field('Name', name), field('Type', type)]))]};
-}
-
-/** @param {Mount} mount @param {string} name @param {any} key Null if the user may not read it. @param {string} wanted */
-function actionForm(mount, name, key, wanted) {
-  const offered = Object.entries(ACTIONS).filter(([, {needs}]) => !key || !needs || key[needs]);
-  const choice = select(offered.map(([verb, {label}]) => [verb, label]), wanted), place = h('div', {class: 'stack'});
+/** @param {Mount} mount @param {string} name @param {any} key Null if the user may not read it. @param {URLSearchParams} query */
+export async function transitPanel(mount, name, key, query) {
+  const offered = await those(Object.entries(ACTIONS), ([verb, {needs}]) => (!key || !needs || key[needs]) && may('update', `${mount.path}${verb}/${name}`));
+  const choice = select(offered.map(([verb, {label}]) => [verb, label]), query.get('action') ?? ''), place = h('div', {class: 'stack'});
+  const publicKey = key?.keys?.[key.latest_version]?.public_key;
 
   function draw() {
     const {label, inputs, result} = ACTIONS[choice.value], output = h('div', {role: 'status'});
@@ -68,23 +50,6 @@ function actionForm(mount, name, key, wanted) {
     }, asked.map(ask => field(ask.label, ask.control))), output);
   }
   choice.addEventListener('change', draw);
-  draw();
-  return card('', field('Action', choice), place);
+  if (offered.length) draw();
+  return h('div', {class: 'stack'}, offered.length > 0 && card('', field('Action', choice), place), publicKey && card('', shown('Public key', publicKey)));
 }
-
-/** @param {Mount} mount @param {import('./router.js').Visit} visit */
-async function keyPage(mount, {args: {name}, query}) {
-  const path = `${mount.path}keys/${name}`, key = await read(path).catch(error => hasStatus(error, 403) ? null : Promise.reject(error));
-  const rotate = async () => {
-    if (!await confirmed('Rotate', 'A new version of the key is made, and is used from now on. The older versions still decrypt.')) return;
-    await write(`${path}/rotate`);
-    toast('The key is rotated.');
-    await refresh();
-  };
-  return {title: name, above: mount.above, actions: [button('Rotate', rotate)], body: [actionForm(mount, name, key, query.get('action') ?? ''),
-    key && card('Details', facts([['Type', key.type], ['Newest version', key.latest_version], ['Oldest version that decrypts', key.min_decryption_version],
-      ['Public key', key.keys?.[key.latest_version]?.public_key && value('public key', key.keys[key.latest_version].public_key)]]))]};
-}
-
-/** @type {import('./mounts.js').MountRoutes} */
-export const transitRoutes = [['list', keysPage], ['create', createPage], ['show/:name', keyPage], ['actions/:name', keyPage]];
