@@ -7,7 +7,9 @@ import pytest
 
 from auth_stubs import SigningKey, Stub
 from harness import tfstate
+from harness.aws import ALLOW_ALL
 from harness.browser import needs_chromium
+from harness.slapd import DYNAMIC_ROLE, PEOPLE, WRITABLE, Slapd
 from harness.vault import Tls
 from harness.vault_raft import by_role
 from test_auth_oidc import Mount, Provider
@@ -49,6 +51,10 @@ EDITS = [
     ("postgresql", "roles/x", dict(sql="a", revocation_sql="b"), "SQL", "c", {"sql": "c"}),
     ("aws", "roles/x", dict(credential_type="iam_user", iam_groups="g", iam_tags={"a": "b"}), "IAM tags", "c = d=e", {"iam_tags": {"c": "d=e"}}),
     ("aws", "config/lease", dict(lease="1h", lease_max="5h"), "Lease", "2h", {"lease": "2h0m0s"}),
+    ("kubernetes", "roles/x", dict(allowed_kubernetes_namespaces="a,b", kubernetes_role_name="r", kubernetes_role_type="ClusterRole",
+                                   extra_labels={"a": "b"}), "Token max TTL", "1h", {"token_max_ttl": 3600}),
+    ("ldap", "config", dict(url=f"ldap://{NOWHERE}", binddn="cn=a", bindpass="p", schema="ad", starttls=True), "User DN", "dc=b", {"userdn": "dc=b"}),
+    ("ldap", "role/x", dict(DYNAMIC_ROLE, max_ttl=9000), "Default TTL", "1m", {"default_ttl": 60}),
     ("terraform-state", "rules/x", dict(hold_deletes=False, max_changes=4), "Hold types", "t", {"hold_types": ["t"]}),
 ]
 
@@ -108,6 +114,14 @@ def test_a_secret_that_is_never_shown_is_not_lost_unasked(vault, root, ui, tmp_p
         assert root.read("auth/sso/config").data == before | {"default_role": "other"}
 
 
+def test_the_mask_in_a_url_does_not_become_its_password(vault, root, ui):
+    path = f"{vault.mount('masked', 'database')}/config/c"
+    root.must(root.write(path, plugin_name="postgresql-database-plugin", connection_url=f"postgresql://u:p@{NOWHERE}/d", verify_connection=False))
+    shown = root.read(path).data["connection_details"]["connection_url"]
+    ui.enter(vault, "secrets/masked/config/edit/c").type("Connection URL", f"{shown}2").press("Save").shows("Enter the password again")
+    assert root.read(path).data["connection_details"]["connection_url"] == shown
+
+
 def test_an_engine_is_enabled_set_up_tuned_and_disabled(vault, root, ui):
     ui.enter(vault, "secrets", administrator(vault)).press("Enable secrets engine").choose("Type", "pki")
     ui.type("Path", "/corp/ca/").type("Max lease TTL", "365d").check("enable")
@@ -152,7 +166,6 @@ def test_each_page_of_each_new_mount_opens(new_vault, ui):
     ui.enter(server, "secrets")
     for section, noun in ("Secrets", "secrets engine"), ("Access", "auth method"):
         for kind in ui.press(section).press(f"Enable {noun}").shows("Cancel").js("[...document.querySelector('select').options].map(o => o.value)"):
-            if section == "Secrets" and kind in ("ldap", "kubernetes"): continue  # PENDING
             ui.press(section).press(f"Enable {noun}").choose("Type", kind).type("Path", kind).press("Enable").shows("Settings")
     assert len(crawl(ui)) > 100
 
@@ -230,6 +243,27 @@ def test_an_application_gets_its_ids(vault, root, ui):
     ui.enter(vault, "access/approle").press("Create role").type("Name", "ci").type("Token TTL", "soon").press("Create").shows("token_ttl")
     ui.type("Token TTL", "1h").press("Create").press("Create secret ID").press("Show secret id").check("approle")
     assert root.write("auth/approle/login", role_id=ui.value("Role ID"), secret_id=ui.value("Secret ID")).auth["lease_duration"] == 3600
+
+
+def test_the_accounts_of_a_directory_are_rotated_and_borrowed(vault, root, ui):
+    with Slapd("", WRITABLE) as slapd:
+        root.must(root.write(f"{vault.mount('ldap', 'ldap')}/config", slapd.start().config()))
+        ui.enter(vault, "secrets/ldap").press("Create static role").type("Name", "a/b").type("Username", "ann").type("Rotation period", "1d").press("Create")
+        assert slapd.accepts(f"uid=ann,{PEOPLE}", ui.confirm("Rotate").shows("is rotated").press("Show password").value("Password"))
+        ui.check("static-role").confirm("Delete").press("Account sets").press("Create account set").type("Name", "s").type("Service account names", "ann")
+        password = ui.press("Create").press("Check out").press("Show password").value("Password")
+        assert slapd.accepts(f"uid=ann,{PEOPLE}", password)
+        ui.press("Check in").shows("Check ins")
+        assert not slapd.accepts(f"uid=ann,{PEOPLE}", password)
+        root.must(root.delete("sys/mounts/ldap"))
+
+
+def test_an_access_key_of_aws_is_made(new_vault, aws, ui):
+    server = new_vault(settings="ui = true", env=aws.env).start().init_and_unseal()
+    server.client.must(server.client.write(f"{server.mount('aws', 'aws')}/config/root", **aws.settings()))
+    ui.enter(server, "secrets/aws/config-root/edit").type("Region", "us-east-1").press("Save").press("Roles").press("Create role").type("Name", "ci")
+    ui.choose("Credential type", "iam_user").type("Policy document", ALLOW_ALL).press("Create").press("Create credentials").press("Show secret key")
+    assert "-ci-" in aws.who(dict(access_key=ui.value("Access key"), secret_key=ui.value("Secret key")))
 
 
 def test_an_ssh_key_is_signed(vault, ui, tmp_path):

@@ -108,7 +108,8 @@ export const ENGINES = {
 /** @param {string} type @param {string} ofRole @param {string} ofConfig */
 const jwtViews = (type, ofRole, ofConfig) => [
   loginRoles(`role_type user_claim ${ofRole} bound_claims`, {start: {role_type: type, user_claim: 'sub'}, fields: {role_type: oneOf('oidc jwt'), bound_claims_type: oneOf('string glob')}}),
-  config('config', `oidc_discovery_url default_role ${ofConfig}`, {resets: '*', retyped: 'oidc_client_secret'})];
+  config('config', `oidc_discovery_url default_role ${ofConfig}`, {resets: '*', retyped: 'oidc_client_secret',
+    fields: {provider_config: {description: 'Fetches groups from azure or gsuite. Enter gsuite_service_account again with each change.'}}})];
 
 /** @type {Types} */
 export const METHODS = {

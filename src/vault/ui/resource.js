@@ -41,6 +41,9 @@ import {confirmed, dangerButton, field, form, input, toast} from './widgets.js';
  * @property {string[]} [panelPaths] Those that the panel writes.
  */
 
+/** What the server shows for the password in a URL. */
+const MASK = '*****';
+
 /** One of a kind. Its name is empty if it is new, or a configuration. */
 class Item {
   /** @param {Kind} kind @param {Mount} mount @param {string} name */
@@ -148,6 +151,8 @@ async function editBody(item, fields, opened, changes) {
   if (!now) throw new Error(`Somebody has deleted the ${noun} since you opened it, so nothing was saved.`);
   const clash = Object.keys(changes).find(name => JSON.stringify(now[name]) !== JSON.stringify(opened[name]));
   if (clash) throw new Error(`Somebody has changed “${labelOf(clash)}” since you opened the ${noun}, so nothing was saved.`);
+  const masked = Object.keys(changes).find(name => name.endsWith('_url') && String(changes[name]).includes(MASK));
+  if (masked) throw new Error(`“${labelOf(masked)}” has ${MASK} in the place of its password. Enter the password again.`);
   if (retyped && now[`${retyped}_set`] && !changes[retyped]
     && !await confirmed('Remove and save', `“${labelOf(retyped)}” is removed, unless you cancel and enter it again.`)) return null;
   const kept = (resets === '*' ? Object.keys(fields) : words(resets)).filter(name => now[name] !== undefined && now[name] !== null);
