@@ -256,6 +256,8 @@ def rates(nodes: list[Node], token: str, seconds: int) -> Iterator[Figure]:
 
 def without_leases(args: argparse.Namespace, peer: str | None) -> Iterator[Figure]:
     with idle_cluster(peer, 1) as (nodes, token):
+        # Vault spends most of a read on the token's policies, and a root token has none.
+        yield from load(nodes, 0, nodes[0].root_token, False, args.seconds, "kv read (one node, root token)")
         yield from rates(nodes, token, args.seconds)
     with idle_cluster(peer) as (nodes, token):
         for who, node in zip(("the active node", "the first standby", "the second standby"), nodes):
