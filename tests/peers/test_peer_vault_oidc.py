@@ -1,8 +1,9 @@
-"""HashiCorp's Vault is the OpenID Connect provider. Both commands log in to both servers, of which ours has imported its mount."""
+"""HashiCorp's Vault is the OpenID Connect provider. Both commands log in to both servers, of which ours has imported its mount, and to its export."""
 import pytest
 
 from harness.oidc_login import CALLBACK, login, return_to
 from harness.vault import VaultServer
+from harness.vault_source import run_export, start_imported
 from originals import OriginalVault
 from test_peer_vault_import_access import import_into
 
@@ -43,3 +44,8 @@ def test_each_command_logs_in_to_each_server():
         assert expected["policies"] == ["default", "staff"] and outcome(ours, theirs) == expected
         import_into(ours, theirs)
         assert outcome(ours, ours) == outcome(theirs, ours) == expected
+        ours.stop()
+        with OriginalVault() as back:
+            assert "auth/oidc" not in run_export(ours, back.storage, ours.keys, "-accept-omissions").stdout
+            start_imported(back, ours.keys, ours.root_token)
+            assert outcome(theirs, back) == expected

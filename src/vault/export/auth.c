@@ -1,6 +1,7 @@
 /* auth: exports the auth methods. */
 #include "vault/auth/approle.h"
 #include "vault/export/export.h"
+#include "vault/auth/jwt.h"
 #include "vault/import/tables.h"
 
 static int encode_hash(struct export_record *record)
@@ -109,8 +110,16 @@ const struct export_kind export_cert_kinds[] = {
     {NULL},
 };
 
-static int report_api_url(struct export_record *record)
+static int adjust_jwt_config(struct export_record *record)
 {
+    const struct json *client = NULL;
+    const int r = jwt_client(record->rq, record->json, &client);
+
+    if (r < 0 && r != -ENOENT)
+        return r;
+    if (r == 0)
+        export_set(record, "oidc_client_secret",
+                   json_str(record->a, json_get_str(client, "secret")));
     if (json_remove(json_get(record->json, "provider_config"), SLICE_LIT("api_url")))
         export_omit(record,
                     "api_url of provider_config, so Vault asks the provider's usual address");
@@ -118,8 +127,11 @@ static int report_api_url(struct export_record *record)
 }
 
 const struct export_kind export_jwt_kinds[] = {
-    {"config", "config", jwt_config_members, .route = "config", .handler = report_api_url},
+    {"config", "config", jwt_config_members, .route = "config", .handler = adjust_jwt_config},
     {"role/", "role/", jwt_role_members},
+    {"client"},
+    {"jwks"},
+    {"login/"},
     {NULL},
 };
 
