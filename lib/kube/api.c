@@ -1,5 +1,6 @@
 #include "kube/api.h"
 
+#include "base/utf8.h"
 #include "base/file.h"
 
 #define TOKEN_MAX   8192 /* That of a service account has about 1,000 bytes. */
@@ -10,7 +11,7 @@ int kube_read_credential(struct arena *a, const char *path, size_t max, struct s
 {
     cleanup_buf struct buf file = {.max = max};
     const int r = file_read(AT_FDCWD, path, &file);
-    const struct slice text = slice_trim(buf_slice(&file), BLANKS);
+    const struct slice text = slice_trim(utf8_skip_mark(buf_slice(&file)), BLANKS);
     const char *copy = r < 0 ? NULL : arena_dup(a, text.p, text.n);
 
     if (file.n)

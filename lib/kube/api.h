@@ -11,9 +11,9 @@
 #define KUBE_POD_TOKEN_FILE "/var/run/secrets/kubernetes.io/serviceaccount/token"
 #define KUBE_POD_CA_FILE    "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt"
 
-/* Reads a token or certificates into the arena, without the white space around them. Call it for
- * each request, because the kubelet replaces the files. Returns 0, or a negated errno, which is
- * -ENOBUFS for more than max bytes. */
+/* Reads a token or certificates into the arena, without a byte order mark or white space around
+ * them. Call it for each request, because the kubelet replaces the files. Returns 0, or a negated
+ * errno, which is -ENOBUFS for more than max bytes. */
 int kube_read_credential(struct arena *a, const char *path, size_t max, struct slice *ret);
 
 /* Makes the value of the header Authorization from a token file. If path is NULL or "", *ret stays

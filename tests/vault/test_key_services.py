@@ -49,7 +49,17 @@ def test_variables_name_an_hsm_by_its_slot(new_vault, hsm):
     assert has_data(restart(initialize(new_vault(env={**hsm, **env}).start())))
 
 
+@pytest.mark.parametrize("pin, env", [("env://P", {"P": PIN}), ("file://pin", {}), ("string://" + PIN, {}),
+                                      ("file://none", {"VAULT_HSM_PIN": PIN + "\n"})])
+def test_a_pin_comes_from_a_variable_or_a_file(new_vault, hsm, pin, env):
+    v = new_vault(settings=pkcs11(pin=pin), env=hsm | env)
+    (v.dir / "pin").write_text(f"\ufeff{PIN}\r\n")
+    assert has_data(initialize(v.start()))
+
+
 @pytest.mark.parametrize("text, said", [
+    (pkcs11(pin="file://none"), "file of the seal's pin: No such file"), (block("awskms", secret_key="env://NONE"), "secret_key is empty"),
+    (block("transit", token="env://NONE"), "token is empty"),
     (pkcs11(pin=None), "lib and pin are required"), (pkcs11(token_label=None), "slot or token_label"), (pkcs11(slot="-1"), "slot: expected"),
     (pkcs11(key_label=None), "key_label or key_id"), (pkcs11(key_id="xyz"), "key_id: expected"), (pkcs11(pin="1" * 256), "more than 255"),
     (pkcs11(mechanism="0x1085"), "expected CKM_AES_GCM"), (pkcs11(rsa_oaep_hash="md5"), "expected sha1"),

@@ -29,6 +29,7 @@ struct seal_setting {
     const char *variable; /* of the environment, or NULL */
     bool variable_wins;   /* Otherwise the variable counts only if the block lacks the key. */
     bool is_bool;         /* Otherwise it is a string. */
+    bool is_secret;       /* It may be env://NAME or file://PATH. */
 };
 
 struct seal_type {

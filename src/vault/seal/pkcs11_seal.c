@@ -36,7 +36,7 @@ static const struct seal_setting settings[] = {
     {"lib", "VAULT_HSM_LIB", true},
     {"slot", "VAULT_HSM_SLOT", true},
     {"token_label", "VAULT_HSM_TOKEN_LABEL", true},
-    {"pin", "VAULT_HSM_PIN", true},
+    {"pin", "VAULT_HSM_PIN", true, .is_secret = true},
     {"key_label", "VAULT_HSM_KEY_LABEL", true},
     {"key_id", "VAULT_HSM_KEY_ID", true},
     {"mechanism", "VAULT_HSM_MECHANISM", true},

@@ -31,7 +31,7 @@ struct transit_seal {
 
 static const struct seal_setting settings[] = {
     {"address", "VAULT_ADDR"},
-    {"token", "VAULT_TOKEN"},
+    {"token", "VAULT_TOKEN", .is_secret = true},
     {"key_name", "VAULT_TRANSIT_SEAL_KEY_NAME", true},
     {"mount_path", "VAULT_TRANSIT_SEAL_MOUNT_PATH", true},
     {"disable_renewal", "VAULT_TRANSIT_SEAL_DISABLE_RENEWAL", true, .is_bool = true},

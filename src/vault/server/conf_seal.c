@@ -1,6 +1,9 @@
 /* conf_seal: the seal blocks of the configuration, and the variables that go with them. */
 #include "vault/core/field.h"
+#include "kube/api.h"
 #include "vault/server/conf_internal.h"
+
+#define SECRET_FILE_MAX ((size_t)16 << 10) /* The longest, a session token of AWS, has 4 KiB. */
 
 #define UNSUPPORTED                                                                                \
     "this type of seal is not supported, only \"awskms\", \"pkcs11\", \"transit\", \"tpm\" and "   \
@@ -91,14 +94,42 @@ static int take_variables(struct server_conf *c, struct seal_conf *seal, struct 
     return r;
 }
 
-/* A mistake in a block that 0.3 ignored stops only a server that needs the block. */
-static void drop_if_wrong(struct server_conf *c, struct seal_conf *seal)
+/* A last newline is dropped, since an HSM would count the PIN as wrong at every start. */
+static int resolve_secret(struct arena *a, struct json *settings, const char *name, struct err *e)
+{
+    struct slice text = json_get_str(settings, name);
+    const char *given = arena_dup(a, text.p, text.n) ?: "";
+    int r = 0;
+
+    if (slice_starts(text, SLICE_LIT("env://")))
+        text = slice_str(getenv(given + strlen("env://")));
+    else if (slice_starts(text, SLICE_LIT("file://")))
+        r = kube_read_credential(a, given + strlen("file://"), SECRET_FILE_MAX, &text);
+    else if (slice_starts(text, SLICE_LIT("string://")))
+        text = slice_skip(text, strlen("string://"));
+    if (r < 0)
+        return err_set(e, r, "read the file of the seal's %s", name);
+    text = slice_trim(text, "\r\n");
+    if (!text.n)
+        return err_say(e, ERR_CONFIG, "the variable or file of the seal's %s is empty", name);
+    json_set_cstr(settings, name, json_fmt(a, "%.*s", SLICE_ARG(text)));
+    return arena_failed(a) ? err_set(e, -ENOMEM, "keep the seal's %s", name) : 0;
+}
+
+/* A mistake in a block or reference that 0.3 ignored stops only a server that needs the block. */
+static void resolve_or_drop(struct server_conf *c, struct seal_conf *seal)
 {
     static const atomic_bool never;
     struct auto_seal *tried = NULL;
     struct err e = {0};
+    int r = 0;
 
-    if (seal->type && seal->type->was_ignored && auto_seal_new(seal, &never, &tried, &e) < 0) {
+    if (!seal->type)
+        return;
+    for (const struct seal_setting *s = seal->type->settings; r == 0 && s->name; s++)
+        if (s->is_secret && json_get_str(seal->settings, s->name).n)
+            r = resolve_secret(&c->arena, seal->settings, s->name, &e);
+    if (r < 0 || (seal->type->was_ignored && auto_seal_new(seal, &never, &tried, &e) < 0)) {
         conf_unserved(c, json_fmt(&c->arena, "%s", e.msg));
         *seal = (struct seal_conf){0};
     }
@@ -123,8 +154,8 @@ int conf_seal_environment(struct server_conf *c, struct err *e)
             c, json_fmt(&c->arena, "VAULT_SEAL_TYPE=%s: " UNSUPPORTED, (const char *)name.p));
     int r = take_variables(c, &c->seal, e);
     r = r ?: take_variables(c, &c->disabled_seal, e);
-    drop_if_wrong(c, &c->seal);
-    drop_if_wrong(c, &c->disabled_seal);
+    resolve_or_drop(c, &c->seal);
+    resolve_or_drop(c, &c->disabled_seal);
     return r;
 }
 
