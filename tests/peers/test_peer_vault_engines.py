@@ -160,7 +160,7 @@ def test_kubernetes(kube):
     shop, web = dict(allowed_kubernetes_namespaces="Shop"), dict(service_account_name="web")
     both = [dict(kubernetes_namespace=name) for name in ("shop", "bank", "none")]
     bindings = [{}, dict(cluster_role_binding=True)]
-    selectors = ["matchLabels:\n  team: shop"] + [json.dumps({"matchExpressions": [e]}) for e in (
+    selectors = ["matchLabels:\n  team: shop\nmatchExpressions:"] + [json.dumps({"matchExpressions": [e]}) for e in (
         dict(key="team", operator="In", values=["shop"]), dict(key="team", operator="NotIn", values=["shop"]),
         dict(key="shop", operator="Exists"), dict(key="shop", operator="DoesNotExist"))]
     cases = [  # A role, requests for it, and how many of them succeed.
@@ -169,7 +169,7 @@ def test_kubernetes(kube):
         (web | dict(allowed_kubernetes_namespaces="*"), [{}, *both], 2),
         (shop | dict(kubernetes_role_name="view", kubernetes_role_type="clusterrole", name_template="x-{{.RoleName}}"), bindings, 2),
         (shop | dict(generated_role_rules=RULES, extra_labels={"a": "b"}, extra_annotations={"c": "d"}), bindings, 1),
-        (shop | dict(generated_role_rules=RULES, kubernetes_role_type="ClusterRole"), bindings, 2),
+        (shop | dict(generated_role_rules=RULES + "  resourceNames: null", kubernetes_role_type="ClusterRole"), bindings, 2),
         *((web | dict(allowed_kubernetes_namespace_selector=text), both, 1) for text in selectors),
         *((role, [{}], 0) for role in (shop, web, shop | web | dict(kubernetes_role_name="a"), shop | dict(generated_role_rules="a"),
                                        shop | web | dict(kubernetes_role_type="a"), shop | web | dict(name_template="{{")))]

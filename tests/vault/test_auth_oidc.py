@@ -211,7 +211,7 @@ def test_groups_and_schemas_come_from_google(root, mount, keys, tmp_path):
     map_groups(mount, "a", "b+c", "d", "e")
     with Stub(google) as stub:
         account = json.dumps(dict(client_email="vault@example.com", private_key=keys[1].path.read_text(), token_uri=f"{stub.url}/token"))
-        settings = dict(provider="gsuite", api_url=stub.url, gsuite_service_account=account, gsuite_admin_impersonate="admin@example.com",
+        settings = dict(provider="gsuite", api_url=stub.url, gsuite_service_account="\ufeff" + account, gsuite_admin_impersonate="admin@example.com",
                         fetch_groups=True, domain="example.com")
         for wrong in dict(gsuite_service_account=""), dict(impersonate_principal="a"), dict(groups_recurse_max_depth=-1), dict(fetch_groups="yes"):
             mount.configure(400, provider_config=settings | wrong)
@@ -225,7 +225,7 @@ def test_groups_and_schemas_come_from_google(root, mount, keys, tmp_path):
         mount.configure(provider_config=settings | dict(gsuite_service_account=str(tmp_path / "key"), fetch_user_info=True, user_custom_schemas="Job"))
         mount.role(claim_mappings={"/Job/team": "team"}, bound_subject="ann")
         mount.login(502)
-        (tmp_path / "key").write_text(account)
+        (tmp_path / "key").write_text("\ufeff" + account)
         assert mount.login().auth["metadata"]["team"] == "ops"
 
 

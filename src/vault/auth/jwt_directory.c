@@ -6,6 +6,7 @@
 #include "kube/api.h"
 #include "vault/auth/jwt.h"
 #include "vault/core/fetch.h"
+#include "base/utf8.h"
 #include "vault/engine/stored.h"
 
 #define GROUPS_MAX   11000 /* Graph gives no more. */
@@ -41,15 +42,15 @@ bool jwt_directory_is_asked_for(const struct json *settings)
 
 static bool is_inline(struct slice account)
 {
-    return slice_starts(slice_trim(account, " \t\r\n"), SLICE_LIT("{"));
+    return slice_starts(slice_trim(utf8_skip_mark(account), " \t\r\n"), SLICE_LIT("{"));
 }
 
 /* The caller frees *ret_key. */
 static int parse_account(struct arena *a, struct slice text, struct json **ret, EVP_PKEY **ret_key,
                          struct err *e)
 {
-    if (json_parse_object(a, text, ret, NULL) < 0 || !json_get_str(*ret, "client_email").n ||
-        !json_get_str(*ret, "token_uri").n ||
+    if (json_parse_object(a, utf8_skip_mark(text), ret, NULL) < 0 ||
+        !json_get_str(*ret, "client_email").n || !json_get_str(*ret, "token_uri").n ||
         pkey_read_private_pem(json_get_str(*ret, "private_key"), ret_key) < 0)
         return err_say(e, ERR_CONFIG,
                        JWT_DIRECTORY_SECRET

@@ -1,5 +1,6 @@
 /* aws_role: what the engine's roles may say for each type of credentials. */
 #include "vault/core/go_text.h"
+#include "base/utf8.h"
 #include "vault/engine/aws/aws.h"
 
 #define FROM_STS    (AWS_ASSUMED_ROLE | AWS_FEDERATION_TOKEN | AWS_SESSION_TOKEN)
@@ -91,7 +92,7 @@ static int compact_policy(struct request *rq, struct json *role)
 
     if (!text.n)
         return 0;
-    if (json_parse_exact(rq->arena, text, &policy, &e) < 0)
+    if (json_parse_exact(rq->arena, utf8_skip_mark(text), &policy, &e) < 0)
         return req_fail(rq, 400, "cannot parse policy document: %s", e.msg);
     json_set_cstr(role, "policy_document", json_str(rq->arena, json_text(rq->arena, policy)));
     return 0;

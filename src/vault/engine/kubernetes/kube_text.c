@@ -8,15 +8,15 @@
 #define NODES_MAX 10000               /* and of these values. An alias counts each time. */
 #define DEPTH_MAX 16
 
-/* Scalars become strings, and null an empty one. Returns NULL beyond a limit. */
+/* Scalars other than null become strings. Returns NULL beyond a limit. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
 static struct json *convert(struct arena *a, const struct yaml_node *node, int depth, int *count)
 {
     if (++*count > NODES_MAX || depth > DEPTH_MAX)
         return NULL;
     if (node->kind == YAML_SCALAR)
-        return json_str(a, node->style == YAML_PLAIN && yaml_text_is_null(node->text) ? SLICE_EMPTY
-                                                                                      : node->text);
+        return node->style == YAML_PLAIN && yaml_text_is_null(node->text) ? json_null(a)
+                                                                          : json_str(a, node->text);
     struct json *result = node->kind == YAML_MAPPING ? json_obj(a) : json_arr(a);
     for (const struct yaml_node *item = node->first; item; item = item->next) {
         struct json *value = convert(a, item, depth + 1, count);
@@ -53,7 +53,8 @@ struct shape {
     enum json_kind kind, items;
 };
 
-static int check_shape(const struct json *object, const struct shape *shapes, struct err *e)
+/* A null, as Terraform writes what is unset, becomes an empty value of the expected kind. */
+static int check_shape(struct json *object, const struct shape *shapes, struct err *e)
 {
     if (!object || object->kind != JSON_OBJ)
         return err_say(e, ERR_MALFORMED, "expected an object");
@@ -61,9 +62,14 @@ static int check_shape(const struct json *object, const struct shape *shapes, st
         const struct shape *s = shapes;
         while (s->key && !slice_eq_str(member->key, s->key))
             s++;
+        if (s->key && member->kind == JSON_NULL)
+            member->kind = s->kind;
         bool good = s->key && member->kind == s->kind;
-        json_each (item, member)
+        json_each (item, member) {
+            if (item->kind == JSON_NULL)
+                item->kind = s->items;
             good &= item->kind == s->items;
+        }
         if (!good)
             return err_say(e, ERR_MALFORMED, "\"%.*s\" %s", SLICE_ARG(member->key),
                            s->key ? "has the wrong type" : "is not known");

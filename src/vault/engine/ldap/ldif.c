@@ -127,6 +127,17 @@ static const char *take_line(struct reader *r, struct slice line)
     return take_pair(r, name, value);
 }
 
+/* The blanks before an indented closing quote continue no line, or they would end up in a password.
+ */
+static bool is_fold(struct slice rest)
+{
+    size_t i = 0;
+
+    while (i < rest.n && rest.p[i] == ' ')
+        i++;
+    return i && i < rest.n && rest.p[i] != '\r' && rest.p[i] != '\n';
+}
+
 int ldif_parse(struct arena *a, struct slice text, struct json **ret, struct err *e)
 {
     if (text.n > LDIF_MAX)
@@ -145,7 +156,7 @@ int ldif_parse(struct arena *a, struct slice text, struct json **ret, struct err
         }
         number++;
         n -= n && line[n - 1] == '\r';
-        if (n && i + 1 < text.n && text.p[i + 1] == ' ') {
+        if (n && i < text.n && is_fold(slice_skip(text, i + 1))) {
             i++;
             continue;
         }

@@ -30,6 +30,7 @@ static void texts_are_read_or_refused(void **state)
          "delete o=a;"},
         {"\ndn: o=a\nchangetype: modify\nreplace: b\nb: 1\n-\ndelete: c\n\n\ndn: o=b\nc: 1\n",
          "modify o=a, replace b[1], delete c;add o=b, add c[1];"},
+        {"dn: o=a\nb: 1\n  2\n  \r\ndn: o=b\nc: 1\n   ", "add o=a, add b[1 2];add o=b, add c[1];"},
         {"# a\n", "must specify at least one LDIF entry"},
         {"dn:: bz1hAGI=", "line 1: expected dn: and a name"},
         {"dn: o=a\nb:< file:///a", "line 2: expected a value, and no URL"},
