@@ -47,7 +47,7 @@ def v(new_vault, aws):
                   "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
     server.start().init_and_unseal().mount("aws", "aws")
     write(server, "config/root", **aws.settings())
-    write(server, "roles/user", credential_type="iam_user", policy_document=ALLOW_ALL)
+    write(server, "roles/user", credential_type="iam_user", policy_document="\ufeff" + ALLOW_ALL)
     yield server
     assert aws.admin["secret_key"] not in server.log
 
@@ -62,6 +62,13 @@ def test_a_user_lives_as_long_as_its_lease(v, aws):
     v.restart().client.delete("aws/roles/user")
     assert revoke(v, made).status == 204 and not aws.who(made.data) and aws.who(other.data)
     assert v.client.delete("sys/mounts/aws").status == 204 and not aws.users()
+
+
+def test_a_user_with_a_password_is_deleted(v, aws):
+    made = read(v, "creds/user")
+    aws.call("CreateLoginProfile", UserName=aws.users()[0], Password="p")
+    aws.responses["DeleteUser"] = [(409, "<Code>DeleteConflict</Code><Message>Cannot delete entity, must delete login profile first.</Message>")]
+    assert revoke(v, made).status == 204 and aws.sent("DeleteLoginProfile") and not aws.users()
 
 
 def test_a_revocation_follows_pages_and_takes_no_failure_for_absence(v, aws):

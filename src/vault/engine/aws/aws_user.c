@@ -52,7 +52,12 @@ int aws_user_delete(struct aws_link *l, const char *user)
                     ?: unless_gone(for_user(l, belongings[i].remove, user, belongings[i].parameter,
                                             item->text));
     }
-    return unless_gone(r ?: for_user(l, "DeleteUser", user, NULL, SLICE_EMPTY));
+    r = r ?: for_user(l, "DeleteUser", user, NULL, SLICE_EMPTY);
+    /* The user may have set a password for the console. Few policies for Vault allow this call. */
+    if (r < 0 && strstr(l->error.msg, "login profile"))
+        r = unless_gone(for_user(l, "DeleteLoginProfile", user, NULL, SLICE_EMPTY))
+                ?: for_user(l, "DeleteUser", user, NULL, SLICE_EMPTY);
+    return unless_gone(r);
 }
 
 /* What may have to be deleted once the handler has returned. */
