@@ -42,8 +42,10 @@ static int remove_noted(struct request *own, void *leftover)
         log_warn("expiration", "cannot remove what a failed request has made",
                  LOG_STR("name", stored_cstr(own, o->record, "name")),
                  LOG_STR("error", e.msg[0] ? e.msg : err_text(r)));
-    return r < 0 || o->may_appear ? view_put_json(&own->view, o->key, o->record)
-                                  : view_delete(&own->view, o->key);
+    if (r >= 0 && !o->may_appear)
+        return view_delete(&own->view, o->key);
+    /* Only the request may have changed its record, so a sweep that fails costs no commit. */
+    return o->is_noted ? view_put_json(&own->view, o->key, o->record) : 0;
 }
 
 /* A commit that is not confirmed may still count, and then the thing has its lease. */

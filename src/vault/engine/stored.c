@@ -31,12 +31,16 @@ int stored_show(struct request *rq, struct slice key, size_t n)
     return r == -ENOENT ? REQ_NOTHING : r;
 }
 
-int stored_list(struct request *rq)
+int stored_list_in(struct request *rq, struct slice dir)
 {
     struct json *keys = NULL;
 
-    return view_list(&rq->view, arena_lower(rq->arena, rq->rest), SLICE_EMPTY, 0, &keys)
-               ?: out_keys(rq, keys);
+    return view_list(&rq->view, dir, SLICE_EMPTY, 0, &keys) ?: out_keys(rq, keys);
+}
+
+int stored_list(struct request *rq)
+{
+    return stored_list_in(rq, arena_lower(rq->arena, rq->rest));
 }
 
 struct slice stored_key(struct request *rq, const char *dir)

@@ -12,7 +12,9 @@ int stored_load(struct request *rq, struct slice key, struct json **ret);
 int stored_exists(struct request *rq, struct slice key);
 /* Responds with the first n fields of the route, as the object has them. */
 int stored_show(struct request *rq, struct slice key, size_t n);
-/* Responds with the names below the request's path, which counts in any case. */
+/* Responds with the names in a directory. */
+int stored_list_in(struct request *rq, struct slice dir);
+/* The same for the request's path, which counts in any case. */
 int stored_list(struct request *rq);
 
 /* Returns dir followed by the request's field "name". */

@@ -99,7 +99,7 @@ static int grant(struct request *rq, struct slice name, const struct json *role,
 
 static int load_role(struct request *rq, struct slice name, struct json **ret)
 {
-    const int r = aws_load(rq, iam_role_key(rq, name), ret);
+    const int r = stored_load(rq, iam_role_key(rq, name), ret);
 
     return r < 0 || (*ret)->n ? r
                               : req_fail(rq, 400, "entry for role %.*s not found", SLICE_ARG(name));
@@ -150,11 +150,6 @@ static int renew(struct request *rq, struct auth *auth)
     return r;
 }
 
-static int tick(struct request *rq)
-{
-    return aws_wal_sweep(rq, IAM_CLIENT_KEY, rq->now_ns);
-}
-
 static const struct field login_fields[] = {
     {"role", F_NAME, NULL, "The role; by default the name of the IAM user or role"},
     {"iam_http_request_method", F_STR, NULL, "POST"},
@@ -176,5 +171,5 @@ const struct engine aws_auth_engine = {.type = "aws",
                                        .more = tables,
                                        .renew_auth = renew,
                                        .login_role = login_role,
-                                       .tick = tick,
-                                       .unmounted = tick};
+                                       .tick = aws_sweep_due,
+                                       .unmounted = aws_sweep_all};

@@ -6,9 +6,7 @@
 /* Each of these routes stores at its own path. */
 static int exists(struct request *rq)
 {
-    struct json *stored = NULL;
-
-    return aws_load(rq, rq->rest, &stored) ?: stored->n > 0;
+    return stored_exists(rq, rq->rest);
 }
 
 static int delete_config(struct request *rq)
@@ -59,17 +57,12 @@ static int write_sts(struct request *rq)
 static int read_sts(struct request *rq)
 {
     struct json *sts = NULL;
-    const int r = aws_load(rq, rq->rest, &sts);
+    const int r = stored_load(rq, rq->rest, &sts);
 
     if (r < 0 || !sts->n)
         return r ?: REQ_NOTHING;
     fields_show(rq, sts_fields, json_get_str(sts, "external_id").n ? 2 : 1, sts);
     return 0;
-}
-
-static int list_sts(struct request *rq)
-{
-    return aws_list(rq, "config/sts/");
 }
 
 #define ALIASES "role_id, unique_id, canonical_arn, full_arn"
@@ -95,7 +88,7 @@ static void expand_default(struct arena *a, struct json *identity, const char *n
 
 int iam_identity_load(struct request *rq, struct json **ret)
 {
-    const int r = aws_load(rq, IDENTITY_KEY, ret);
+    const int r = stored_load(rq, IDENTITY_KEY, ret);
 
     if (r < 0)
         return r;
@@ -149,7 +142,7 @@ const struct route iam_config_routes[] = {
      .help = "Replaces the access key of config/client"},
     {"config/identity", .read = read_identity, .write = write_identity, .fields = identity_fields,
      .help = "The aliases and metadata of logins"},
-    {"config/sts/?", .list = list_sts, .help = "All other accounts"},
+    {"config/sts/?", .list = stored_list, .help = "All other accounts"},
     {"config/sts/:account_id", .read = read_sts, .write = write_sts, .del = delete_config,
      .exists = exists, .fields = sts_fields, .help = "Another account"},
     {NULL}};

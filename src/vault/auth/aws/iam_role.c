@@ -13,7 +13,7 @@ static int enter_account(struct aws_link *l, const char *account)
     struct arena *a = l->rq->arena;
     struct slice xml = SLICE_EMPTY;
     struct json *sts = NULL;
-    const int r = aws_load(l->rq, view_keyf(&l->rq->view, "config/sts/%s", account), &sts);
+    const int r = stored_load(l->rq, view_keyf(&l->rq->view, "config/sts/%s", account), &sts);
 
     if (r < 0 || !sts->n)
         return r;
@@ -56,10 +56,8 @@ static bool matches_exactly(const struct json *role, const struct iam_principal 
 {
     const bool by_id = json_get_bool(role, RESOLVES, true);
 
-    json_each (bound, json_get(role, by_id ? IDS : ARNS))
-        if (slice_eq_str(bound->text, by_id ? id : p->canonical))
-            return true;
-    return false;
+    return stored_list_has(json_get(role, by_id ? IDS : ARNS),
+                           slice_str(by_id ? id : p->canonical));
 }
 
 static bool needs_path(const struct json *role, const struct iam_principal *p)
@@ -152,7 +150,7 @@ static int bind_principals(struct request *rq, struct json *role, bool resolved)
 static int write_role(struct request *rq)
 {
     struct json *role = NULL;
-    const int r = aws_load(rq, key_of(rq), &role);
+    const int r = stored_load(rq, key_of(rq), &role);
 
     if (r < 0)
         return r;
@@ -168,7 +166,7 @@ static int write_role(struct request *rq)
 static int read_role(struct request *rq)
 {
     struct json *role = NULL;
-    const int r = aws_load(rq, key_of(rq), &role);
+    const int r = stored_load(rq, key_of(rq), &role);
 
     if (r < 0 || !role->n)
         return r ?: REQ_NOTHING;
@@ -187,9 +185,7 @@ static int read_role(struct request *rq)
 
 static int role_exists(struct request *rq)
 {
-    struct json *role = NULL;
-
-    return aws_load(rq, key_of(rq), &role) ?: role->n > 0;
+    return stored_exists(rq, key_of(rq));
 }
 
 static int delete_role(struct request *rq)
@@ -199,7 +195,7 @@ static int delete_role(struct request *rq)
 
 static int list_roles(struct request *rq)
 {
-    return aws_list(rq, "role/");
+    return stored_list_in(rq, SLICE_LIT("role/"));
 }
 
 const struct route iam_role_routes[] = {{"role/?", .list = list_roles, .help = "All roles"},

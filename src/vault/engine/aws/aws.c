@@ -32,18 +32,6 @@ static int issue(struct request *rq)
     return r;
 }
 
-/* AWS cannot revoke the credentials of STS, whose leases have no user. */
-static int revoke_lease(struct request *rq, const struct json *internal, struct err *e)
-{
-    cleanup_aws_link struct aws_link l = {0};
-
-    if (!json_get_str(internal, "username").n)
-        return 0;
-    const int r = aws_link_open(&l, rq, AWS_ROOT_KEY)
-                      ?: aws_user_delete(&l, aws_member(rq->arena, internal, "username"));
-    return r < 0 ? err_say(e, r, "%s", l.error.msg) : 0;
-}
-
 /* A user has no end at AWS that would have to move. */
 static int renew(struct request *rq, const struct json *internal)
 {
@@ -52,12 +40,7 @@ static int renew(struct request *rq, const struct json *internal)
 
 static int tick(struct request *rq)
 {
-    return aws_static_rotate_due(rq) ?: aws_wal_sweep(rq, AWS_ROOT_KEY, rq->now_ns);
-}
-
-static int unmounted(struct request *rq)
-{
-    return aws_wal_sweep(rq, AWS_ROOT_KEY, UINT64_MAX);
+    return aws_static_rotate_due(rq) ?: aws_sweep_due(rq);
 }
 
 static const struct field issue_fields[] = {
@@ -80,8 +63,8 @@ const struct engine aws_engine = {.type = "aws",
                                   .description = "Credentials for AWS",
                                   .routes = routes,
                                   .more = tables,
-                                  .revoke = revoke_lease,
+                                  .revoke = aws_revoke,
                                   .renew_ttls = aws_lease_ttls,
                                   .renew = renew,
                                   .tick = tick,
-                                  .unmounted = unmounted};
+                                  .unmounted = aws_sweep_all};

@@ -2,8 +2,8 @@
  * aws: the secrets engine that makes IAM users and STS credentials, and rotates access keys.
  *
  * A mount stores config/root, config/lease, role/NAME and static-role/NAME as JSON with the names
- * of the API. wal/NAME is a user or a key that has to be deleted at AWS, unless a commit removes
- * the record. Functions with a link return what its calls do, and the others what handlers do.
+ * of the API. wal/ has the users and keys that are left over (engine/leftover.h).
+ * Functions with a link return what its calls do, and the others what handlers do.
  */
 #ifndef VAULT_ENGINE_AWS_H
 #define VAULT_ENGINE_AWS_H
@@ -42,15 +42,17 @@ void aws_add_tags(struct arena *a, struct json *action, const struct json *tags)
 int aws_user_issue(struct aws_link *l, const struct json *role, struct secret *secret);
 int aws_sts_issue(struct aws_link *l, const struct json *role, struct secret *secret);
 
-/* Each succeeds also if there is no such user or key. */
-int aws_user_delete(struct aws_link *l, const char *user);
+/* Deletes the user or key of a lease or a leftover, as an engine's revoke does. */
+int aws_revoke(struct request *rq, const struct json *record, struct err *e);
+/* It succeeds also if there is no such key. */
 int aws_key_delete(struct aws_link *l, const char *user, struct slice key);
 /* Makes a key, and sets access_key and secret_key of record. It is deleted if the request fails. */
 int aws_key_create(struct aws_link *l, const char *user, struct json *record);
 /* Deletes a key once the request has been committed, or later with a warning. */
 int aws_key_retire(struct aws_link *l, const char *user, const char *key);
-/* Deletes what is due in wal/ at that time. Failures at AWS are logged. */
-int aws_wal_sweep(struct request *rq, const char *config_key, uint64_t now_ns);
+/* Each deletes leftovers. Failures at AWS are logged. */
+int aws_sweep_due(struct request *rq);
+int aws_sweep_all(struct request *rq);
 /* Rotates the keys of the static roles that are due. Failures at AWS are logged. */
 int aws_static_rotate_due(struct request *rq);
 

@@ -121,7 +121,7 @@ static int write_lease(struct request *rq)
 static int read_lease(struct request *rq)
 {
     struct json *lease = NULL;
-    const int r = aws_load(rq, LEASE_KEY, &lease);
+    const int r = stored_load(rq, LEASE_KEY, &lease);
 
     if (r < 0 || !lease->n)
         return r ?: REQ_NOTHING;
@@ -133,7 +133,7 @@ static int read_lease(struct request *rq)
 int aws_lease_ttls(struct request *rq, struct secret *secret)
 {
     struct json *lease = NULL;
-    const int r = aws_load(rq, LEASE_KEY, &lease);
+    const int r = stored_load(rq, LEASE_KEY, &lease);
 
     if (r < 0)
         return r;

@@ -7,23 +7,6 @@
 
 #define PAGES_MAX 20 /* A page has 100 items, and IAM's quotas allow a user far fewer. */
 
-int aws_load(struct request *rq, struct slice key, struct json **ret)
-{
-    const int r = view_get_json(&rq->view, key, ret);
-
-    if (r != -ENOENT)
-        return r;
-    *ret = json_obj(rq->arena);
-    return *ret ? 0 : -ENOMEM;
-}
-
-int aws_list(struct request *rq, const char *directory)
-{
-    struct json *keys = NULL;
-
-    return view_list(&rq->view, slice_str(directory), SLICE_EMPTY, 0, &keys) ?: out_keys(rq, keys);
-}
-
 void aws_show_constants(struct request *rq, const char *object)
 {
     struct json *constants = NULL;
@@ -53,8 +36,9 @@ static void set_services(struct aws_link *l)
 
 int aws_link_open(struct aws_link *l, struct request *rq, const char *config_key)
 {
-    *l = (struct aws_link){rq, .client = {rq->arena, .gives_up = is_ending, .ctx = rq->vault}};
-    const int r = aws_load(rq, slice_str(config_key), &l->config);
+    *l = (struct aws_link){rq, config_key,
+                           .client = {rq->arena, .gives_up = is_ending, .ctx = rq->vault}};
+    const int r = stored_load(rq, slice_str(config_key), &l->config);
     if (r < 0)
         return r;
     const int64_t retries = json_get_i64(l->config, "max_retries", -1);
@@ -175,7 +159,7 @@ int aws_config_write(struct request *rq, const char *key, const struct field *f,
 int aws_config_read(struct request *rq, const char *key, const struct field *f, size_t n)
 {
     struct json *config = NULL;
-    const int r = aws_load(rq, slice_str(key), &config);
+    const int r = stored_load(rq, slice_str(key), &config);
 
     if (r < 0 || !config->n)
         return r ?: REQ_NOTHING;

@@ -9,7 +9,7 @@
 #define VAULT_ENGINE_AWS_LINK_H
 
 #include "aws/credentials.h"
-#include "vault/core/field_json.h"
+#include "vault/engine/stored.h"
 
 /* The settings that a link reads. The first is never shown. */
 #define AWS_LINK_FIELDS                                                                            \
@@ -22,6 +22,7 @@
 
 struct aws_link {
     struct request *rq;
+    const char *config_key;
     struct json *config; /* It is empty if the mount has none. */
     struct aws_service iam, sts;
     struct aws_client client;
@@ -50,10 +51,6 @@ int aws_link_send(struct aws_link *l, const struct aws_request *request, struct 
 int aws_config_write(struct request *rq, const char *key, const struct field *f, size_t n);
 int aws_config_read(struct request *rq, const char *key, const struct field *f, size_t n);
 
-/* Gives the stored object, or an empty one if there is none. Returns 0 or the store's error. */
-int aws_load(struct request *rq, struct slice key, struct json **ret);
-/* Responds with the names in a directory of the mount. */
-int aws_list(struct request *rq, const char *directory);
 /* Adds the members of a JSON object to the response. Clients expect the settings that we lack. */
 void aws_show_constants(struct request *rq, const char *object);
 

@@ -46,14 +46,9 @@ unsigned aws_role_type(const struct json *role)
     return 0;
 }
 
-static struct slice key_of(struct request *rq)
-{
-    return view_keyf(&rq->view, "role/%s", req_cstr(rq, "name"));
-}
-
 int aws_role_load(struct request *rq, struct json **ret)
 {
-    return aws_load(rq, key_of(rq), ret);
+    return stored_load(rq, stored_key(rq, "role/"), ret);
 }
 
 static bool is_set(const struct json *v)
@@ -106,7 +101,7 @@ static int write_role(struct request *rq)
     if (r < 0)
         return r;
     fields_store(rq, fields, FIELDS, role);
-    return check_role(rq, role) ?: compact_policy(rq, role) ?: view_put_json(&rq->view, key_of(rq), role);
+    return check_role(rq, role) ?: compact_policy(rq, role) ?: view_put_json(&rq->view, stored_key(rq, "role/"), role);
 }
 
 static int read_role(struct request *rq)
@@ -125,12 +120,12 @@ static int read_role(struct request *rq)
 
 static int delete_role(struct request *rq)
 {
-    return view_delete(&rq->view, key_of(rq));
+    return view_delete(&rq->view, stored_key(rq, "role/"));
 }
 
 static int list_roles(struct request *rq)
 {
-    return aws_list(rq, "role/");
+    return stored_list_in(rq, SLICE_LIT("role/"));
 }
 
 const struct route aws_role_routes[] = {{"roles/?", .list = list_roles, .help = "All roles"},

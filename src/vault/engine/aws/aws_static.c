@@ -19,11 +19,6 @@ static const struct field fields[] = {
     {NULL}};
 #define FIELDS (ARRAY_LEN(fields) - 1)
 
-static struct slice key_of(struct request *rq)
-{
-    return view_keyf(&rq->view, DIRECTORY "%s", req_cstr(rq, "name"));
-}
-
 static int64_t due_s(const struct json *role)
 {
     return json_get_i64(role, "rotated_s", 0) + json_get_i64(role, "rotation_period", 0);
@@ -89,7 +84,7 @@ static int rotate_if_due(struct request *rq, void *ctx)
 
     rq->view = view_sub_slice(&rq->root, o->storage);
     const struct slice key = view_keyf(&rq->view, DIRECTORY "%.*s", SLICE_ARG(o->name));
-    int r = aws_load(rq, key, &role);
+    int r = stored_load(rq, key, &role);
     if (r < 0 || !role->n || due_s(role) > (int64_t)(rq->now_ns / NS_PER_S))
         return r;
     r = aws_link_open(&l, rq, AWS_ROOT_KEY) ?: rotate(&l, role);
@@ -127,7 +122,8 @@ static int write_role(struct request *rq)
 {
     cleanup_aws_link struct aws_link l = {0};
     struct json *role = NULL;
-    int r = aws_load(rq, key_of(rq), &role) ?: aws_link_open(&l, rq, AWS_ROOT_KEY);
+    int r =
+        stored_load(rq, stored_key(rq, DIRECTORY), &role) ?: aws_link_open(&l, rq, AWS_ROOT_KEY);
 
     if (r != 0)
         return r;
@@ -140,21 +136,24 @@ static int write_role(struct request *rq)
     if (json_get_i64(role, "rotation_period", 0) < PERIOD_MIN_S)
         return req_fail(rq, 400, "rotation_period must be at least %d seconds", PERIOD_MIN_S);
     r = before.n ? 0 : aws_link_fail(&l, rotate(&l, role), "error creating the first key");
-    return r ?: view_put_json(&rq->view, key_of(rq), role) ?: show(rq, role);
+    return r ?: view_put_json(&rq->view, stored_key(rq, DIRECTORY), role) ?: show(rq, role);
 }
 
 static int read_role(struct request *rq)
 {
     struct json *role = NULL;
 
-    return aws_load(rq, key_of(rq), &role) ?: role->n ? show(rq, role) : REQ_NOTHING;
+    return stored_load(rq, stored_key(rq, DIRECTORY), &role)
+               ?: role->n ? show(rq, role)
+                          : REQ_NOTHING;
 }
 
 static int delete_role(struct request *rq)
 {
     cleanup_aws_link struct aws_link l = {0};
     struct json *role = NULL;
-    int r = aws_load(rq, key_of(rq), &role) ?: aws_link_open(&l, rq, AWS_ROOT_KEY);
+    int r =
+        stored_load(rq, stored_key(rq, DIRECTORY), &role) ?: aws_link_open(&l, rq, AWS_ROOT_KEY);
 
     if (r < 0)
         return r;
@@ -162,19 +161,19 @@ static int delete_role(struct request *rq)
     r = aws_key_delete(&l, user, json_get_str(role, "previous_key"))
             ?: aws_key_delete(&l, user, json_get_str(role, "access_key"));
     return aws_link_fail(&l, r, "error deleting the role's keys")
-               ?: view_delete(&rq->view, key_of(rq));
+               ?: view_delete(&rq->view, stored_key(rq, DIRECTORY));
 }
 
 static int list_roles(struct request *rq)
 {
-    return aws_list(rq, DIRECTORY);
+    return stored_list_in(rq, SLICE_LIT(DIRECTORY));
 }
 
 static int read_credentials(struct request *rq)
 {
     char due[RFC3339_CHARS];
     struct json *role = NULL;
-    const int r = aws_load(rq, key_of(rq), &role);
+    const int r = stored_load(rq, stored_key(rq, DIRECTORY), &role);
 
     if (r < 0 || !role->n)
         return r ?: REQ_NOTHING;

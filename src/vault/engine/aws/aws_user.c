@@ -1,12 +1,10 @@
 /* aws_user: IAM users and access keys, and how those of a failed request are deleted again. */
-#include "base/clock.h"
-#include "base/log.h"
-#include "vault/core/vault.h"
 #include "vault/engine/aws/aws.h"
-#include "vault/store/store_log.h"
+#include "vault/engine/leftover.h"
 
 /* A request that makes a user has ended by then, even if each of 40 calls takes its 10 s. */
-#define USER_PATIENCE_NS (600 * NS_PER_S)
+#define PATIENCE_S      600
+#define NEW_KEY_DELAY_S 15 /* A new key takes seconds to become valid. */
 
 /* IAM deletes only a user who has none of these. The keys go first, since that ends the access. */
 static const struct {
@@ -38,10 +36,10 @@ int aws_key_delete(struct aws_link *l, const char *user, struct slice key)
     return key.n ? unless_gone(for_user(l, "DeleteAccessKey", user, "AccessKeyId", key)) : 0;
 }
 
-int aws_user_delete(struct aws_link *l, const char *user)
+static int delete_user(struct aws_link *l, const char *user)
 {
     struct arena *a = l->rq->arena;
-    int r = *user ? 0 : -EINVAL; /* Without a name, IAM would list the engine's own keys. */
+    int r = 0;
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(belongings); i++) {
         struct json *items = json_arr(a);
@@ -60,99 +58,47 @@ int aws_user_delete(struct aws_link *l, const char *user)
     return unless_gone(r);
 }
 
-/* What may have to be deleted once the handler has returned. */
-struct leftover {
-    struct aws_link link;
-    struct slice path;   /* The record has this key in the whole store. */
-    struct json *record; /* It has the user, the key unless the user is meant, and the time due. */
-};
+int aws_revoke(struct request *rq, const struct json *record, struct err *e)
+{
+    cleanup_aws_link struct aws_link l = {0};
+    const char *user = stored_cstr(rq, record, "username");
+    const char *config_key =
+        json_get(record, "config") ? stored_cstr(rq, record, "config") : AWS_ROOT_KEY;
+    const struct json *key = json_get(record, "key");
 
-static struct leftover *leftover_new(const struct aws_link *l, const char *user, const char *key)
+    /* The leases of STS have no user. Without a name, IAM would list the engine's own keys. */
+    if (!key && !*user)
+        return 0;
+    const int r = aws_link_open(&l, rq, config_key)
+                      ?: key ? aws_key_delete(&l, user, key->text)
+                             : delete_user(&l, user);
+    return r < 0 ? err_say(e, r, "%s", l.error.msg) : 0;
+}
+
+int aws_sweep_due(struct request *rq)
+{
+    return leftover_sweep(rq, rq->now_ns, aws_revoke);
+}
+
+int aws_sweep_all(struct request *rq)
+{
+    return leftover_sweep(rq, UINT64_MAX, aws_revoke);
+}
+
+/* Without a key, the user is meant. Returns NULL if the arena is full. */
+static struct leftover *leftover_of(const struct aws_link *l, const char *user, const char *key,
+                                    int64_t patience_s)
 {
     struct arena *a = l->rq->arena;
-    struct leftover *o = arena_alloc(a, sizeof *o);
+    struct leftover *o = leftover_new(l->rq, slice_str(key ?: user), patience_s, aws_revoke);
 
     if (!o)
         return NULL;
-    /* IAM's names are the same in any case. */
-    const struct slice name = arena_lower(a, slice_str(key ?: user));
-    *o = (struct leftover){
-        *l, arena_fmt(a, "%.*swal/%.*s", SLICE_ARG(l->rq->view.prefix), SLICE_ARG(name)),
-        json_obj(a)};
-    o->link.client.session = NULL;
-    json_set_cstr(o->record, "user", json_cstr(a, user));
+    json_set_cstr(o->record, "config", json_cstr(a, l->config_key));
+    json_set_cstr(o->record, "username", json_cstr(a, user));
     if (key)
         json_set_cstr(o->record, "key", json_cstr(a, key));
-    else
-        json_set_cstr(o->record, "due_ns",
-                      json_i64(a, (int64_t)(l->rq->now_ns + USER_PATIENCE_NS)));
     return arena_failed(a) ? NULL : o;
-}
-
-static int note(struct request *rq, void *leftover)
-{
-    const struct leftover *o = leftover;
-    struct slice other;
-    const int r = view_get(&rq->root, o->path, &other);
-
-    return r == -ENOENT ? view_put_json(&rq->root, o->path, o->record) : r ?: -EEXIST;
-}
-
-static int forget(struct request *rq, void *leftover)
-{
-    return view_delete(&rq->root, ((const struct leftover *)leftover)->path);
-}
-
-static int delete_noted(struct aws_link *l, const struct json *record)
-{
-    const char *user = aws_member(l->rq->arena, record, "user");
-    const struct json *key = json_get(record, "key");
-    const int r = key ? aws_key_delete(l, user, key->text) : aws_user_delete(l, user);
-
-    if (r < 0 && r != REQ_ELSEWHERE)
-        log_warn("aws",
-                 key ? "cannot delete an unused access key" : "cannot delete an unused IAM user",
-                 LOG_STR("user", user), LOG_STR("error", l->error.msg));
-    return r;
-}
-
-static int delete_leftover(struct leftover *o)
-{
-    const int r = delete_noted(&o->link, o->record);
-
-    aws_link_close(&o->link);
-    if (r == 0)
-        (void)vault_internal(o->link.rq->vault, forget, o);
-    return r;
-}
-
-/* A commit that is not confirmed may still count, and then the user or key is in use. */
-static void undo(void *leftover)
-{
-    struct leftover *o = leftover;
-
-    if (o->link.rq->failure != STORE_UNCONFIRMED && delete_leftover(o) < 0 &&
-        json_get(o->record, "key"))
-        (void)vault_internal(o->link.rq->vault, note, o);
-}
-
-int aws_wal_sweep(struct request *rq, const char *config_key, uint64_t now_ns)
-{
-    cleanup_aws_link struct aws_link l = {0};
-    struct json *names = NULL, *record = NULL;
-    int r = aws_link_open(&l, rq, config_key)
-                ?: view_list(&rq->view, SLICE_LIT("wal/"), SLICE_EMPTY, 0, &names);
-
-    json_each (name, names) {
-        const struct slice key = view_keyf(&rq->view, "wal/%.*s", SLICE_ARG(name->text));
-        r = r ?: view_get_json(&rq->view, key, &record);
-        if (r < 0 || (uint64_t)json_get_i64(record, "due_ns", 0) > now_ns)
-            continue;
-        const int deleted = delete_noted(&l, record);
-        if (deleted == 0 || deleted == ERR_NOT_LEADER || deleted == REQ_ELSEWHERE)
-            r = deleted ?: view_delete(&rq->view, key);
-    }
-    return r;
 }
 
 static int create_key(struct aws_link *l, const char *user, struct json *record)
@@ -172,35 +118,46 @@ static int create_key(struct aws_link *l, const char *user, struct json *record)
 
 int aws_key_create(struct aws_link *l, const char *user, struct json *record)
 {
-    const int r = create_key(l, user, record);
-    struct leftover *o =
-        r == 0 ? leftover_new(l, user, aws_member(l->rq->arena, record, "access_key")) : NULL;
+    int r = create_key(l, user, record);
 
-    if (!o)
-        return r ?: -ENOMEM;
-    request_on_undo(l->rq, undo, o);
-    return 0;
+    if (r < 0)
+        return r;
+    const char *key = stored_cstr(l->rq, record, "access_key");
+    struct leftover *o = leftover_of(l, user, key, PATIENCE_S);
+    r = o ? leftover_note(o) : -ENOMEM;
+    if (r < 0)
+        (void)aws_key_delete(l, user, slice_str(key));
+    return r;
 }
 
-/* The old key signs its own deletion, because a new one takes seconds to become valid. */
-static void retire(void *leftover)
-{
-    struct leftover *o = leftover;
+/* The old key signs its own deletion, because the new one may not be valid yet. */
+struct retirement {
+    struct aws_link link;
+    const char *user, *key;
+};
 
-    if (delete_leftover(o) < 0)
-        req_warn(o->link.rq,
+/* The record stays for the next sweep, which finds the key gone or tries again. */
+static void retire(void *retirement)
+{
+    struct retirement *t = retirement;
+
+    if (aws_key_delete(&t->link, t->user, slice_str(t->key)) < 0)
+        req_warn(t->link.rq,
                  "the old access key is still valid, and its deletion is tried every minute: %s",
-                 o->link.error.msg);
+                 t->link.error.msg);
+    aws_link_close(&t->link);
 }
 
 int aws_key_retire(struct aws_link *l, const char *user, const char *key)
 {
-    struct leftover *o = leftover_new(l, user, key);
+    struct retirement *t = arena_dup(l->rq->arena, &(struct retirement){*l, user, key}, sizeof *t);
+    const struct leftover *o = leftover_of(l, user, key, NEW_KEY_DELAY_S);
 
-    if (!o)
+    if (!t || !o)
         return -ENOMEM;
-    request_on_done(l->rq, retire, o);
-    return view_put_json(&l->rq->root, o->path, o->record);
+    t->link.client.session = NULL;
+    request_on_done(l->rq, retire, t);
+    return view_put_json(&l->rq->view, o->key, o->record);
 }
 
 /* A template may give the name of somebody else's user, whom a record in wal/ would delete. */
@@ -215,8 +172,8 @@ static int create_user(struct aws_link *l, const struct json *role, const char *
 {
     struct request *rq = l->rq;
     struct arena *a = rq->arena;
-    struct leftover *o = leftover_new(l, user, NULL);
-    int r = o ? check_unused(l, user) ?: vault_internal(rq->vault, note, o) : -ENOMEM;
+    struct leftover *o = leftover_of(l, user, NULL, PATIENCE_S);
+    int r = o ? check_unused(l, user) ?: leftover_note(o) : -ENOMEM;
 
     if (r == -EEXIST)
         return req_fail(
@@ -230,12 +187,11 @@ static int create_user(struct aws_link *l, const struct json *role, const char *
                            aws_member(a, role, "user_path"), "PermissionsBoundary",
                            aws_member(a, role, "permissions_boundary_arn"), NULL),
                 NULL);
-    if (r == ERR_PERMISSION_DENIED) /* After other failures, the user may yet appear. */
-        (void)vault_internal(rq->vault, forget, o);
-    if (r < 0)
-        return r;
-    request_on_undo(rq, undo, o);
-    return forget(rq, o);
+    if (r == ERR_PERMISSION_DENIED)
+        json_remove(o->record, SLICE_LIT("username"));
+    else
+        o->may_appear = r < 0;
+    return r;
 }
 
 static int grant(struct aws_link *l, const struct json *role, const char *user)
