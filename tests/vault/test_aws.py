@@ -151,7 +151,10 @@ def test_a_static_key_outlives_one_rotation(v, aws):
     write(v, "static-roles/app", username="app", rotation_period="5m")
     second = read(v, "static-creds/app").data
     assert aws.who(first) and aws.who(second)
-    assert "two other access keys" in v.client.write("aws/static-roles/b", username="app", rotation_period="5m").errors[0]
+    aws.user("full")
+    aws.call("CreateAccessKey", UserName="full")
+    for user, said in ("full", "two other access keys"), ("App", "has the static role app"):
+        assert said in v.client.write("aws/static-roles/b", username=user, rotation_period="5m").errors[0]
     move_clock(v, 310)
     until(lambda: read(v, "static-creds/app").data != second, pause=0.5)
     assert not aws.who(first) and aws.who(second) and aws.who(read(v, "static-creds/app").data)

@@ -118,6 +118,23 @@ static int show(struct request *rq, const struct json *role)
     return 0;
 }
 
+/* Each role's rotation would delete the key that the other hands out. */
+static int check_unmanaged(struct request *rq, const char *user)
+{
+    struct json *names = NULL, *other = NULL;
+    int r = view_list(&rq->view, SLICE_LIT(DIRECTORY), SLICE_EMPTY, 0, &names);
+
+    json_each (name, names) {
+        r = r
+                ?: stored_load(rq, view_keyf(&rq->view, DIRECTORY "%.*s", SLICE_ARG(name->text)),
+                               &other);
+        if (r == 0 && strcasecmp(stored_cstr(rq, other, "username"), user) == 0)
+            return req_fail(rq, 400, "%s already has the static role %.*s", user,
+                            SLICE_ARG(name->text));
+    }
+    return r;
+}
+
 static int write_role(struct request *rq)
 {
     cleanup_aws_link struct aws_link l = {0};
@@ -135,7 +152,9 @@ static int write_role(struct request *rq)
         return req_fail(rq, 400, "the username cannot change; delete the static role first");
     if (json_get_i64(role, "rotation_period", 0) < PERIOD_MIN_S)
         return req_fail(rq, 400, "rotation_period must be at least %d seconds", PERIOD_MIN_S);
-    r = before.n ? 0 : aws_link_fail(&l, rotate(&l, role), "error creating the first key");
+    if (!before.n)
+        r = check_unmanaged(rq, req_cstr(rq, "username"))
+                ?: aws_link_fail(&l, rotate(&l, role), "error creating the first key");
     return r ?: view_put_json(&rq->view, stored_key(rq, DIRECTORY), role) ?: show(rq, role);
 }
 
