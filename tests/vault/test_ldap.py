@@ -117,6 +117,17 @@ def test_a_password_is_rotated_after_its_period(c, slapd):
 
 
 @pytest.mark.slow
+def test_a_wrong_bindpass_is_not_tried_for_each_account(fresh, slapd):
+    c = mount(fresh, slapd, bindpass="wrong", skip_static_role_import_rotation=True)
+    for n in range(40):
+        c.must(c.write(f"ldap/static-role/u{n}", username=f"u{n}", rotation_period=5))
+    until(lambda: "binddn is refused" in fresh.log, 30)
+    c.must(c.write("ldap/config", bindpass="service-secret"))
+    until(lambda: "received 0" in fresh.log, 20)  # Only the account that has failed waits for 30 s.
+    assert fresh.log.count("binddn is refused") <= 2
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("event", ["lost response", "crash", "failover"])
 def test_a_password_that_the_directory_has_got_is_not_lost(request, slapd, event):
     join = request.getfixturevalue("join") if event == "failover" else None
@@ -138,7 +149,8 @@ def test_an_account_has_one_borrower_at_a_time(c, slapd):
         with c.server.new_client() as own:
             return own.write("ldap/library/team/check-out")
 
-    c.must(c.write("ldap/library/team", service_account_names="ann"))
+    for names in "ann", "ann,ann":
+        c.must(c.write("ldap/library/team", service_account_names=names))
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         [first] = [r for r in pool.map(borrow, range(8)) if r.status == 200]
     assert c.token not in c.read("ldap/library/team/status").text

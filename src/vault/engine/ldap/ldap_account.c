@@ -108,6 +108,7 @@ struct rotation {
     int64_t created_ns; /* It tells the record from a later one of the same name. */
     struct slice next;
     enum step step;
+    bool cannot_bind; /* The failure is not that of this account. */
 };
 
 static int store_step(struct request *own, void *rotation)
@@ -154,8 +155,10 @@ static int commit(struct rotation *t, enum step step)
 static int set_password(struct ldap_link *l, struct rotation *t, const struct json *account)
 {
     struct slice dn = SLICE_EMPTY;
-    int r = ldap_engine_open(l) ?: find_entry(l, account, &dn);
+    int r = ldap_engine_open(l);
 
+    t->cannot_bind = r < 0;
+    r = r ?: find_entry(l, account, &dn);
     t->next = json_get_str(account, "next_password");
     const bool is_resumed = t->next.n;
     if (r == 0 && !is_resumed)
@@ -231,7 +234,7 @@ int ldap_account_rotate_due(struct request *rq)
         struct rotation t = {rq, view_keyf(&rq->view, "account/%.*s", SLICE_ARG(name->text)),
                              &(struct err){0}};
         const int r = vault_internal(rq->vault, rotate_if_due, &t);
-        if (r == ERR_NOT_LEADER || r == ERR_SEALED)
+        if (r == ERR_NOT_LEADER || r == ERR_SEALED || t.cannot_bind)
             return r;
         result = result ?: r;
     }

@@ -38,7 +38,7 @@ int ldap_account_reserve(struct request *rq);
 /* Rotates the account if it is due, in transactions of its own, so that rq's may have ended.
  * Returns 0, or a result for ldap_engine_fail. */
 int ldap_account_rotate(struct request *rq, struct slice username, struct err *e);
-/* The periodic work. Failures of the directory are logged. */
+/* The periodic work. Failures of the directory are logged, and a failed bind ends the round. */
 int ldap_account_rotate_due(struct request *rq);
 
 #endif

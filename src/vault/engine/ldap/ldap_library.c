@@ -203,7 +203,7 @@ static int take_back(struct request *rq, bool from_anyone)
             return req_fail(rq, 400, "\"%.*s\" is not in this set", SLICE_ARG(name->text));
     json_each (name, json_get(set, NAMES)) {
         r = r ?: ldap_account_load(rq, name->text, &account);
-        if (r < 0 || !json_get(account, "loan") ||
+        if (r < 0 || !json_get(account, "loan") || stored_list_has(returned, name->text) ||
             (asked->n && !stored_list_has(asked, name->text)))
             continue;
         if (from_anyone || is_borrower(caller, json_get(account, "loan"))) {
