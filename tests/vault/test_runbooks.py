@@ -246,19 +246,43 @@ def test_diagnose_a_server_that_is_down(new_vault, fresh):
     def failures():
         return sh(server, f"""{{ {diagnose} -format=json || true; }} | jq -r '.children[] | select(.status == "fail").name'""")
     server.write_config()
-    assert "[ success ] Check Autounseal" in sh(server, diagnose, 2) and not server.storage.exists()
+    assert "[ success ] Check Autounseal" in sh(server, diagnose, 1) and not server.storage.exists()
     server.start().stop()
-    assert failures() == ""
+    assert failures() == f"Reach {server.url}"
     server.port = fresh.port
     server.write_config()
     shutil.rmtree(server.storage)
     server.storage.touch()
     os.unlink(server.tls.key)
     fresh.seal()
-    assert failures() == "Check Storage Check Listener TLS Create Listeners Check Autounseal Encryption"
+    assert failures() == f"Reach {server.url} Check Storage Check Listener TLS Create Listeners Check Autounseal Encryption"
     assert "[ success ]" in sh(server, validate)
     assert "[ failure ] Parse Configuration" in sh(server, f"echo 'max_lease_ttl = \"long\"' >>vault.hcl; {validate}", 1)
     assert "[ warning ] Sealed" in sh(fresh, diagnose, 2)
+
+
+def test_diagnose_takes_what_earlier_releases_took(fresh):
+    for flag in "", "-config=", "-config=a,b", "-config=-":
+        assert "[ success ] Unsealed" in sh(fresh, f"cp vault.hcl a,b; VAULT_FORMAT=json vault operator diagnose {flag} < <(cat a,b)", 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("duration", ["2s", "1h"])
+def test_debug_ends_although_the_server_hangs(fresh, duration):
+    with subprocess.Popen([fresh.binary, "debug", "-output=a", "-compress=false", "-interval=1s", f"-duration={duration}"],
+                          env=environment(fresh), cwd=fresh.dir, stdout=subprocess.PIPE) as debug:
+        assert b"Starting" in debug.stdout.readline()
+        fresh.process.send_signal(signal.SIGSTOP)
+        try:
+            with pytest.raises(subprocess.TimeoutExpired):
+                debug.wait(3)
+            if duration == "1h":
+                debug.send_signal(signal.SIGINT)
+            assert debug.wait(40) == 0  # One request alone would wait for 60 s.
+        finally:
+            fresh.process.send_signal(signal.SIGCONT)
+            debug.kill()
+    assert json.loads((fresh.dir / "a/index.json").read_text())["errors"]
 
 
 def test_debug_keeps_what_it_has_when_it_is_interrupted(fresh):

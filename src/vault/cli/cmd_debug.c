@@ -8,11 +8,14 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rfc3339.h"
+#include "http-client/http.h"
 #include "vault/cli/api.h"
+#include "vault/cli/env.h"
 #include "vault/core/field.h"
 #include "wire/tar.h"
 
 #define BUNDLE_NAME_MAX 72 /* With the longest name of a file, it fits into TAR_NAME_MAX. */
+#define GRACE_S         5  /* A server that hangs is waited for this long beyond the end. */
 #define INDEX_FILE      "index.json"
 #define ALWAYS_200                                                                                 \
     "standbycode=200&sealedcode=200&uninitcode=200&haunhealthycode=200&removedcode=200"
@@ -57,7 +60,9 @@ struct capture {
 struct bundle {
     struct cli *cli;
     const char *dir, *name, *archive;
-    int64_t duration_s;
+    int64_t duration_s; /* A signal shortens it. */
+    uint64_t start_ns;
+    sigset_t stop;
     struct capture captures[ARRAY_LEN(targets)];
     size_t n;
 };
@@ -218,36 +223,69 @@ static bool stop_log(pid_t child)
            WIFSIGNALED(status);
 }
 
+static int64_t elapsed_s_of(const struct bundle *b)
+{
+    return (int64_t)((clock_mono_ns(&clock_system) - b->start_ns) / NS_PER_S);
+}
+
+static bool await_signal(struct bundle *b, time_t patience_s)
+{
+    const bool came = sigtimedwait(&b->stop, NULL, &(struct timespec){patience_s}) > 0;
+
+    if (came)
+        b->duration_s = MIN(b->duration_s, elapsed_s_of(b));
+    return came;
+}
+
+static bool is_overdue(void *bundle)
+{
+    struct bundle *b = bundle;
+
+    (void)await_signal(b, 0);
+    return elapsed_s_of(b) > b->duration_s + GRACE_S;
+}
+
+static int reach(struct bundle *b, struct err *e)
+{
+    struct cli *c = b->cli;
+    struct http_conf conf;
+    struct api_answer a;
+    int r = env_http_conf(c, &conf, e);
+
+    conf.gives_up = is_overdue;
+    conf.ctx = b;
+    r = r ?: http_new(&conf, &c->http, e);
+    if (r == 0 && api_call(c, &(struct api_call){"GET", "sys/seal-status", .aside = true}, &a) < 0)
+        return err_say(e, ERR_UNAVAILABLE, "%s", c->error);
+    return r;
+}
+
 /* A signal ends the capture early, and what there is by then is kept. */
 static int capture(struct bundle *b, struct err *e)
 {
     struct capture *log =
         b->n && b->captures[b->n - 1].target->pace == STREAMED ? &b->captures[b->n - 1] : NULL;
-    const uint64_t start_ns = clock_mono_ns(&clock_system);
-    struct api_answer a;
-    sigset_t stop;
 
-    sigemptyset(&stop);
-    sigaddset(&stop, SIGINT);
-    sigaddset(&stop, SIGTERM);
-    sigprocmask(SIG_BLOCK, &stop, NULL);
+    b->start_ns = clock_mono_ns(&clock_system);
+    sigemptyset(&b->stop);
+    sigaddset(&b->stop, SIGINT);
+    sigaddset(&b->stop, SIGTERM);
+    sigprocmask(SIG_BLOCK, &b->stop, NULL);
     const pid_t child = log ? start_log(b->cli, log->file) : 0;
-    const int r = api_call(b->cli, &(struct api_call){"GET", "sys/seal-status", .aside = true}, &a);
+    const int r = reach(b, e);
     if (r == 0)
         cli_say(b->cli, "==> Starting debug capture of %s for %" PRId64 "s...", api_address(b->cli),
                 b->duration_s);
     (void)fflush(b->cli->out);
     for (bool done = r < 0; !done;) {
-        const int64_t elapsed_s = (int64_t)((clock_mono_ns(&clock_system) - start_ns) / NS_PER_S);
-        sample_due(b, elapsed_s);
-        done = elapsed_s >= b->duration_s || sigtimedwait(&stop, NULL, &(struct timespec){1}) > 0;
+        sample_due(b, elapsed_s_of(b));
+        done = elapsed_s_of(b) >= b->duration_s || await_signal(b, 1);
     }
     if (log && !stop_log(child))
         (void)err_say(&log->error, ERR_UNAVAILABLE, "the log was refused or ended early");
-    if (r == 0)
-        return 0;
-    (void)file_remove_all(AT_FDCWD, b->dir);
-    return err_say(e, ERR_UNAVAILABLE, "%s", b->cli->error);
+    if (r < 0)
+        (void)file_remove_all(AT_FDCWD, b->dir);
+    return r;
 }
 
 static int finish_files(struct bundle *b, struct err *e)

@@ -8,7 +8,7 @@
 #include "vault/cli/api.h"
 #include "vault/cli/output.h"
 #include "vault/server/listener.h"
-#include "vault/server/reload.h"
+#include "vault/server/conf.h"
 #include "vault/sys/loggers.h"
 
 /* Vault warns at the same limits. */
@@ -54,8 +54,11 @@ static bool check_settings(struct diagnosis *d)
     struct server_conf *c = &d->conf;
     enum log_level level;
     struct err e = {0};
-    int r = reload_read(d->cli->f.configs, c, &e) ?: server_conf_check(c, &e);
+    int r = 0;
 
+    for (char **path = d->cli->f.configs; r == 0 && *path; path++)
+        r = server_conf_read(c, strcmp(*path, "-") == 0 ? "/dev/stdin" : *path, &e);
+    r = r ?: server_conf_environment(c, &e) ?: server_conf_check(c, &e);
     if (r == 0 && c->log_level && loggers_parse_level(c->log_level, &level) < 0)
         r = err_say(&e, ERR_CONFIG, "log_level '%s' is unknown", c->log_level);
     if (r == 0 && (c->unserved || c->audit_warning))
@@ -146,7 +149,7 @@ static void check_seal(struct diagnosis *d, const struct seal_conf *conf)
     auto_seal_free(seal);
 }
 
-/* Returns whether a server responds. Settings are mostly checked while none runs. */
+/* Returns whether a server responds. */
 static bool check_server(struct diagnosis *d)
 {
     struct cli *c = d->cli;
@@ -154,7 +157,7 @@ static bool check_server(struct diagnosis *d)
     struct api_answer a;
 
     if (api_call(c, &(struct api_call){"GET", "sys/seal-status", .aside = true}, &a) < 0) {
-        report(d, c->f.configs ? SKIPPED : FAILURE, name, c->error);
+        report(d, FAILURE, name, c->error);
         return false;
     }
     report(d, SUCCESS, name, "");
@@ -171,7 +174,8 @@ static bool check_server(struct diagnosis *d)
 
 static void check_all(struct diagnosis *d)
 {
-    const bool has_settings = d->cli->f.configs && check_settings(d);
+    const bool has_settings =
+        d->cli->f.configs && slice_str(d->cli->f.configs[0]).n && check_settings(d);
     const bool runs = check_server(d);
 
     if (!has_settings)
@@ -212,6 +216,9 @@ static int run(struct cli *c, bool settings_only)
 
 static int cmd_diagnose(struct cli *c, int argc, char **argv)
 {
+    /* Earlier releases printed text whatever VAULT_FORMAT said, so only the flag counts. */
+    if (!opt_given(&c->opts, "format"))
+        c->format = CLI_TABLE;
     return run(c, false);
 }
 
@@ -220,8 +227,11 @@ static int cmd_validate(struct cli *c, int argc, char **argv)
     return c->f.configs ? run(c, true) : cli_fail(c, 1, "Name the settings with -config=PATH");
 }
 
-#define CONFIG_ROW OPT_LIST("config", F(configs), .arg = "FILE", .help = "Server settings to check")
-static const struct opt diagnose_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, CONFIG_ROW, OPT_END};
+#define CONFIG_ROW                                                                                 \
+    OPT_LIST("config", F(configs), .arg = "FILE", .whole = true, .help = "Server settings to check")
+static const struct opt diagnose_rows[] = {
+    CLI_HTTP_ROWS, OPT_STR("format", F(format), .help = "table, json or yaml"), CONFIG_ROW,
+    OPT_END};
 static const struct opt validate_rows[] = {CLI_FORMAT_ROWS, CONFIG_ROW, OPT_END};
 
 const struct cli_command diagnose_commands[] = {
