@@ -19,7 +19,8 @@ from test_ui import MARKUP, browser, put, ui, vault  # noqa: F401
 # ruff: noqa: F811
 pytestmark = [needs_chromium, pytest.mark.slow]
 
-TOKEN = dict(token_policies=["a", "b"], token_ttl=90, token_max_ttl=86400, token_num_uses=7, token_bound_cidrs=["10.0.0.0/8"], token_type="service")
+TOKEN = dict(token_policies=["a", "b"], token_ttl=90, token_max_ttl=86400, token_num_uses=7, token_bound_cidrs=["10.0.0.0/8"], token_type="service",
+             alias_metadata={"team": "shop"})
 TTL = ("Token TTL", "2h", {"token_ttl": 7200})
 NOWHERE = "127.0.0.1:1"
 # The type, the path, what is stored, and the edit: a label, what is typed, and the only difference that it may make.
@@ -229,6 +230,12 @@ def test_a_person_gets_a_login_an_entity_and_a_group(vault, root, ui):
     assert policies() == ["default", "own"]
 
 
+def test_a_group_of_a_directory_may_have_a_slash(vault, root, ui):
+    root.must(root.write("sys/auth/directory", type="ldap"))
+    ui.enter(vault, "access/directory/groups/create").type("Name", "ops/eu").type("Policies", "a").press("Create").shows("is saved")
+    assert root.read("auth/directory/groups/ops/eu").data["policies"] == ["a"]
+
+
 def test_a_large_group_keeps_its_other_members(vault, root, ui):
     ids = [root.write("identity/entity", name=f"person{i}").data["id"] for i in range(120)]
     root.must(root.write("identity/group", name="all", member_entity_ids=ids[1:]))
@@ -264,6 +271,8 @@ def test_an_access_key_of_aws_is_made(new_vault, aws, ui):
     ui.enter(server, "secrets/aws/config-root/edit").type("Region", "us-east-1").press("Save").press("Roles").press("Create role").type("Name", "ci")
     ui.choose("Credential type", "iam_user").type("Policy document", ALLOW_ALL).press("Create").press("Create credentials").press("Show secret key")
     assert "-ci-" in aws.who(dict(access_key=ui.value("Access key"), secret_key=ui.value("Secret key")))
+    aws.refuse("DeleteAccessKey")
+    ui.visit(server, "secrets/aws/config-root").confirm("Rotate").shows("the old access key is still valid").press("Continue")
 
 
 def test_an_ssh_key_is_signed(vault, ui, tmp_path):

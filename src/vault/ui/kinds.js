@@ -117,7 +117,7 @@ export const METHODS = {
   oidc: {label: 'oidc: single sign-on', views: jwtViews('oidc', 'allowed_redirect_uris groups_claim', 'oidc_client_id oidc_client_secret')},
   ldap: {label: 'ldap: a directory', views: [
     config('config', 'url starttls binddn bindpass userdn userattr groupdn token_policies'),
-    items('group', 'groups', 'policies', {resets: '*', loss: NO_POLICIES}), items('user', 'users', 'policies groups', {resets: '*', loss: NO_POLICIES})]},
+    items('group', 'groups', 'policies', {resets: '*', nested: true, loss: NO_POLICIES}), items('user', 'users', 'policies groups', {resets: '*', nested: true, loss: NO_POLICIES})]},
   approle: {label: 'approle: applications', views: [loginRoles('secret_id_ttl', {fixed: 'local_secret_ids role_id',
     loss: `Its secret IDs are deleted too. ${NO_LOGIN}`, uses: [{path: 'role/{}/role-id'},
       {verb: 'Create secret ID', path: 'role/{}/secret-id', about: 'An application logs in with the role ID and a secret ID.', when: role => role.bind_secret_id}]})]},

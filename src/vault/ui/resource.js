@@ -7,7 +7,7 @@ import {named, namesAt, rowList, usableNames} from './names.js';
 import {directoriesFor, directoryOf} from './references.js';
 import {grantedNames, ifMay, may, those} from './rights.js';
 import {go, guarded, url} from './router.js';
-import {resultOf, useElement, warningsOf} from './uses.js';
+import {reportDone, resultOf, useElement, warningsOf} from './uses.js';
 import {confirmed, dangerButton, field, form, input, toast} from './widgets.js';
 
 /** @typedef {import('./dom.js').Child} Child */
@@ -111,8 +111,7 @@ async function listPage(item) {
 
 /** @param {Item} item @param {string} title */
 const deleteButton = (item, title) => dangerButton('Delete', `The ${item.kind.noun} ${title} is deleted for good. ${item.kind.loss}`, async () => {
-  await call('DELETE', item.path);
-  toast(`The ${item.kind.noun} is deleted.`);
+  await reportDone(`The ${item.kind.noun} is deleted.`, await call('DELETE', item.path));
   await go(item.home, true);
 });
 
@@ -155,7 +154,8 @@ async function editBody(item, fields, opened, changes) {
   if (masked) throw new Error(`“${labelOf(masked)}” has ${MASK} in the place of its password. Enter the password again.`);
   if (retyped && now[`${retyped}_set`] && !changes[retyped]
     && !await confirmed('Remove and save', `“${labelOf(retyped)}” is removed, unless you cancel and enter it again.`)) return null;
-  const kept = (resets === '*' ? Object.keys(fields) : words(resets)).filter(name => now[name] !== undefined && now[name] !== null);
+  // Each auth method resets alias_metadata.
+  const kept = (resets === '*' ? Object.keys(fields) : [...words(resets), 'alias_metadata']).filter(name => now[name] !== undefined && now[name] !== null);
   return {...Object.fromEntries(kept.map(name => [name, now[name]])), ...changes};
 }
 

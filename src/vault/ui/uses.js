@@ -1,10 +1,10 @@
 // What is done with a role or a key: making credentials, signing, rotating. Whatever changes something waits for its button.
 import {call} from './api.js';
-import {bytesOf, card, duration, facts, h, link, notice, put} from './dom.js';
+import {bar, bytesOf, card, duration, facts, h, link, notice, put} from './dom.js';
 import {fieldEditor, isEmpty, labelOf, shownValue, words} from './fields.js';
 import {leaseAddress} from './leases.js';
 import {refresh} from './router.js';
-import {dangerButton, form, toast, value} from './widgets.js';
+import {button, dangerButton, dialog, form, toast, value} from './widgets.js';
 
 /** @typedef {import('./fields.js').Data} Data */
 /**
@@ -36,6 +36,12 @@ async function barcode(png) {
 /** @param {any} response @returns {HTMLElement[]} */
 export const warningsOf = response => (response?.warnings ?? []).map((/** @type {string} */ text) => notice('warn', text));
 
+/** A warning, such as that the old key is still valid, stays until it has been read. @param {string} text @param {any} response */
+export async function reportDone(text, response) {
+  if (response?.warnings?.length) await dialog(text, done => [...warningsOf(response), bar(button('Continue', done))]);
+  else toast(text);
+}
+
 /** @param {any} response @param {boolean} once Whether the server does not give its secrets again. */
 export async function resultOf(response, once) {
   const {barcode: png, valid, ...data} = response?.data ?? {}, lease = response?.lease_id;
@@ -58,8 +64,7 @@ export async function useElement({verb, reads, repeats, about, common, asks}, pa
   if (!verb) return call('GET', path).then(response => resultOf(response, false), error => notice('bad', error.message));
   if (asks) {
     return dangerButton(verb, asks[0], async () => {
-      await call('POST', path, {body: {}});
-      toast(asks[1]);
+      await reportDone(asks[1], await call('POST', path, {body: {}}));
       await refresh();
     });
   }
