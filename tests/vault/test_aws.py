@@ -146,6 +146,19 @@ def test_the_old_root_key_is_deleted_at_once_or_later(v, aws):
     assert read(v, "creds/user").status == 200 and "secret_key" not in read(v, "config/root").data
 
 
+def test_the_key_of_a_rotation_that_runs_again_is_deleted(v, aws):
+    c = v.client
+    c.must(c.write("sys/auth/aws", type="aws"))
+    c.must(c.write("auth/aws/config/client", aws.settings(aws.user("vault"))))
+    aws.stalls = "CreateAccessKey"
+    with concurrent.futures.ThreadPoolExecutor() as pool, v.new_client() as other:
+        rotated = pool.submit(other.write, "auth/aws/config/rotate-root")
+        until(aws.stalled.is_set)
+        c.must(c.write("auth/aws/config/client", max_retries=1))
+        aws.release()
+        assert [c.must(rotated.result()).data["access_key"]] == keys_of(aws, "vault") and len(aws.sent("CreateAccessKey")) == 2
+
+
 def test_a_static_key_outlives_one_rotation(v, aws):
     first = aws.user("app")
     write(v, "static-roles/app", username="app", rotation_period="5m")
