@@ -229,15 +229,14 @@ static int cmd_validate(struct cli *c, int argc, char **argv)
 
 #define CONFIG_ROW                                                                                 \
     OPT_LIST("config", F(configs), .arg = "FILE", .whole = true, .help = "Server settings to check")
-static const struct opt diagnose_rows[] = {
-    CLI_HTTP_ROWS, OPT_STR("format", F(format), .help = "table, json or yaml"), CONFIG_ROW,
-    OPT_END};
+static const struct opt diagnose_rows[] = {CLI_HTTP_ROWS, CLI_FORMAT_ROWS, CONFIG_ROW, OPT_END};
 static const struct opt validate_rows[] = {CLI_FORMAT_ROWS, CONFIG_ROW, OPT_END};
 
 const struct cli_command diagnose_commands[] = {
     {"operator diagnose", "[options]", "Checks the settings and the server, and says what is wrong",
-     "  Run it as the server's user. Exit codes: 0 good, 1 a failure, 2 warnings.\n", 0, 0, 0,
-     diagnose_rows, cmd_diagnose},
+     "  Run it as the server's user. Exit codes: 0 good, 1 a failure, 2 warnings.\n"
+     "  It ignores VAULT_FORMAT.\n",
+     0, 0, 0, diagnose_rows, cmd_diagnose},
     {"operator validate-config", "[options]", "Checks only the settings", NULL, 0, 0, 0,
      validate_rows, cmd_validate},
     {0},
