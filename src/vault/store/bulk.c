@@ -123,19 +123,26 @@ static int drop_first(struct bulk *b)
     return r;
 }
 
+/* There is no other writer, so the records need not go through a transaction's sorted list. */
 int bulk_commit(struct bulk *b, struct store *s, uint64_t *done)
 {
-    struct store_txn *t = NULL;
-    struct arena a;
+    MDB_cursor *cursor = NULL;
+    MDB_txn *txn = NULL;
+    int r = 0;
 
-    arena_init(&a, (size_t)2 * STORE_VALUE_MAX);
-    int r = store_begin(s, &a, &t);
-    for (; r == 0 && b->n && a.used < COMMIT_BYTES; ++*done)
-        r = store_put(t, b->runs->key, b->runs->value) ?: drop_first(b);
-    if (r == 0)
-        r = store_commit(take_ptr(&t));
-    store_abort(t);
-    arena_deinit(&a);
+    assert(!s->log);
+    int rc = mdb_txn_begin(s->env, NULL, 0, &txn) ?: mdb_cursor_open(txn, s->keys, &cursor);
+    for (size_t bytes = 0; !rc && r == 0 && b->n && bytes < COMMIT_BYTES; ++*done) {
+        MDB_val key = val_of(b->runs->key), value = val_of(b->runs->value);
+        bytes += key.mv_size + value.mv_size;
+        rc = mdb_cursor_put(cursor, &key, &value, 0);
+        r = drop_first(b);
+    }
+    if (rc || r < 0)
+        mdb_txn_abort(txn);
+    else
+        rc = mdb_txn_commit(txn);
+    store_bump_all(s, ++s->seq);
     store_drop_pages(s);
-    return r ?: b->n > 0;
+    return r ?: store_commit_code(s, rc) ?: b->n > 0;
 }

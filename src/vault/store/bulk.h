@@ -3,7 +3,7 @@
  *
  * Under hashed keys, every write of a transaction would otherwise read, copy and write a page of
  * its own. The records wait in a file, encrypted as they will be stored, and nobody can read them
- * until bulk_commit has reached them. Nobody else may write to the store meanwhile.
+ * until bulk_commit has reached them. The store has no log, and no other user meanwhile.
  */
 #ifndef VAULT_STORE_BULK_H
 #define VAULT_STORE_BULK_H

@@ -98,7 +98,7 @@ static bool grows_too_far(struct store *s, MDB_txn *txn, uint64_t used_before)
 }
 
 /* A write that came out short is EIO to LMDB, mostly because the disk is full. */
-static int commit_code(struct store *s, int rc)
+int store_commit_code(struct store *s, int rc)
 {
     struct statvfs fs;
     int fd;
@@ -160,7 +160,7 @@ static void commit_each(struct store *s, struct store_txn *first, uint64_t seq)
         t->next = NULL;
         int rc = commit_together(s, t, seq);
         if (rc)
-            t->result = commit_code(s, rc);
+            t->result = store_commit_code(s, rc);
         t->next = next;
     }
 }
@@ -184,7 +184,7 @@ static void commit_batch(struct store *s, struct store_txn *first)
     int rc = first->replaces ? store_replace_all(s, first, seq) : commit_together(s, first, seq);
 
     if (rc && !first->next && first->result == 0)
-        first->result = commit_code(s, rc);
+        first->result = store_commit_code(s, rc);
     else if (rc)
         commit_each(s, first, seq);
     /* After a failure too: slots stand at seq, and nobody could ever be newer than they. */

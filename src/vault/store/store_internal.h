@@ -120,6 +120,10 @@ static inline struct slice slice_of_val(MDB_val v)
 
 /* LMDB's result as ours. */
 int store_code(int rc);
+/* The same for a commit, whose cause may be a full disk. */
+int store_commit_code(struct store *s, int rc);
+/* Marks every key as changed by batch seq. */
+void store_bump_all(struct store *s, uint64_t seq);
 bool store_key_valid(struct slice key);
 /* Takes back a reader of env that is at rest, or only its place if txn is NULL. */
 void store_return_reader(struct store *s, MDB_env *env, MDB_txn *txn);

@@ -11,7 +11,7 @@
  * from the log goes into a new file, in transactions of this size. */
 #define STEP_BYTES (1U << 20)
 
-static void bump_all(struct store *s, uint64_t seq)
+void store_bump_all(struct store *s, uint64_t seq)
 {
     s->nwritten += STORE_RECENT + 1; /* more than the ring can tell: the slots decide */
     for (size_t i = 0; i < STORE_SLOTS; i++) {
@@ -100,7 +100,7 @@ int store_replace_all(struct store *s, struct store_txn *t, uint64_t seq)
 {
     MDB_txn *txn;
 
-    bump_all(s, seq);
+    store_bump_all(s, seq);
     int rc = t->from_log && s->dir && t->replacement.n > STEP_BYTES
                  ? store_exchange_file(s, fill, t)
                  : 0;
