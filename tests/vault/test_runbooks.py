@@ -308,3 +308,10 @@ def test_debug_lists_what_it_could_not_capture(fresh):
     fresh.stop()
     for flag, message in {"-target=all": "no target", "-interval=0": "at least 1s", "": "Error capturing"}.items():
         assert message in sh(fresh, f"vault debug -output=b {flag}", 1) and not list(fresh.dir.glob("b*"))
+
+
+def test_openbaos_variables_count_only_under_its_name(raft):
+    node = raft.first()
+    node.put("kv/a", x=1)
+    assert sh(node, 'ln -s "$(command -v vault)" bao; BAO_TOKEN=$VAULT_TOKEN VAULT_TOKEN=wrong ./bao kv get -field=x kv/a') == "1"
+    assert sh(node, "BAO_TOKEN=wrong vault kv get -field=x kv/a") == "1"

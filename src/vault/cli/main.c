@@ -3,6 +3,20 @@
 #include "vault/cli/cli.h"
 #include "vault/seal/pkcs11_call.h"
 
+/* A link named bao makes OpenBao's scripts work. Under another name, BAO_TOKEN may be meant for
+ * another server. */
+static void take_bao_variables(void)
+{
+    for (size_t i = 0; environ[i]; i++) {
+        const char *end = strchr(environ[i], '=');
+        if (!end || !slice_starts(slice_str(environ[i]), SLICE_LIT("BAO_")))
+            continue;
+        const char *name = environ[i] + strlen("BAO");
+        cleanup_free char *ours = xasprintf("VAULT%.*s", (int)(end - name), name);
+        setenv(ours, end + 1, 1);
+    }
+}
+
 int main(int argc, char **argv)
 {
     struct cli c;
@@ -10,6 +24,8 @@ int main(int argc, char **argv)
 
     if (argc == 1 && strcmp(argv[0], PKCS11_CHILD_NAME) == 0)
         return pkcs11_child_main();
+    if (strcmp(program_invocation_short_name, "bao") == 0)
+        take_bao_variables();
     signal(SIGPIPE, SIG_IGN); /* a reader that went away is a write error, told below */
     cli_init(&c, stdout, stderr);
     c.argv = argv;
