@@ -108,17 +108,23 @@ def put(node, path, **fields):
 
 def test_a_standby_serves_whatever_changes_nothing(pair):
     first, second = pair()
-    for engine in "transit", "pki":
+    for engine in "transit", "pki", "terraform-state":
         first.mount(engine, engine)
     put(first, "sys/auth/approle", type="approle")
     put(first, "auth/approle/role/a", token_ttl=60)
     put(first, "pki/root/generate/internal", common_name="ca", key_type="ec")
     put(first, "identity/entity", name="ann")
     put(first, "cubbyhole/a", x="1")
+    put(first, "terraform-state/lock/a", ID="1")
+    first.client.must(first.client.call("POST", "terraform-state/state/a", {"version": 4, "serial": 1, "lineage": "a"}, query={"ID": 1}))
+    put(first, "sys/config/cors", allowed_origins="https://a.example")
+    put(first, "sys/quotas/config", enable_rate_limit_response_headers=True)
     # An encryption that creates its key turns out to be a write.
     ciphertext = second.client.write("transit/encrypt/k", plaintext="aGk=").data["ciphertext"]
     reads = ["sys/mounts", "sys/auth", "sys/policies/acl/default", "sys/internal/ui/mounts/kv/a", "auth/token/lookup-self",
-             "auth/approle/role/a", "cubbyhole/a", "identity/entity/name/ann", "pki/cert/ca", "pki/cert/crl", "transit/keys/k"]
+             "auth/approle/role/a", "cubbyhole/a", "identity/entity/name/ann", "pki/cert/ca", "pki/cert/crl", "transit/keys/k",
+             "terraform-state/versions/a", "identity/oidc/provider/default", "sys/config/cors", "sys/quotas/config",
+             "sys/internal/counters/entities", "sys/replication/status"]
     writes = {"transit/decrypt/k": {"ciphertext": ciphertext}, "transit/hmac/k": {"input": "aGk="},
               "sys/capabilities-self": {"paths": ["kv/a"]}, "identity/lookup/entity": {"name": "ann"}}
 
@@ -132,9 +138,21 @@ def test_a_standby_serves_whatever_changes_nothing(pair):
     reads_itself(second)
     before = handled()
     assert responses(second) == expected and all(expected)
+    assert second.client.read("terraform-state/state/a").json["lineage"] == "a"
     assert handled() == before + 1
     put(first, "transit/keys/k/rotate")
     assert second.client.write("transit/encrypt/k", plaintext="aGk=").data["key_version"] == 2
+
+
+def test_identity_tokens_have_one_issuer_on_all_nodes(pair):
+    first, _ = nodes = pair()
+    first.policy("id", 'path "identity/oidc/token/a" { capabilities = ["read"] }')
+    put(first, "identity/oidc/key/a", allowed_client_ids="*", algorithm="ES256")
+    put(first, "identity/oidc/role/a", key="a")
+    put(first, "auth/token/roles/a", allowed_entity_aliases="ann")
+    ann = first.client.write("auth/token/create/a", entity_alias="ann", policies=["id"]).auth["client_token"]
+    for token in [reads_itself(node, "identity/oidc/token/a", by=ann).data["token"] for node in nodes]:
+        assert [node.client.write("identity/oidc/introspect", token=token).json for node in nodes] == [{"active": True}] * 2
 
 
 def test_a_standby_leaves_a_crl_that_is_due_to_the_active_node(pair):

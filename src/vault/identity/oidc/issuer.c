@@ -2,6 +2,7 @@
 #include "vault/identity/oidc/issuer.h"
 
 #include "jwt/keys.h"
+#include "vault/cluster/cluster.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
 #include "vault/identity/oidc/claims.h"
@@ -31,11 +32,24 @@ int oidc_check_issuer(struct request *rq, const struct json *record)
     return 0;
 }
 
+/* A standby has to name the same issuer as the active node, or each would refuse the other's
+ * tokens.
+ */
+static struct slice active_address(const struct request *rq)
+{
+    struct cluster_status status = {0};
+
+    if (rq->standby.current)
+        cluster_status(rq->vault->cluster, &status);
+    return status.has_leader ? arena_fmt(rq->arena, "%s", status.leader.api_addr)
+                             : slice_str(rq->vault->conf.api_addr ?: "");
+}
+
 struct slice oidc_issuer_base(const struct request *rq, const struct json *record)
 {
     const struct slice issuer = json_get_str(record, "issuer");
 
-    return issuer.n ? issuer : slice_str(rq->vault->conf.api_addr ?: "");
+    return issuer.n ? issuer : active_address(rq);
 }
 
 /* *ret stays NULL if nothing was ever set. */
