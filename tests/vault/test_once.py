@@ -1,5 +1,6 @@
 """What may happen once happens once, however many ask for it at the same moment. A request is a transaction, so no handler
 has a lock for it; what a server keeps in memory beside the store is what goes wrong here."""
+import http.client
 import threading
 
 import pytest
@@ -110,6 +111,18 @@ def only_one_succeeds(server, use):
     assert sum(done) == 1
 
 
+@pytest.mark.slow
+def test_hundreds_of_writers_of_one_secret_each_get_a_version(fresh):
+    fresh.mount("kv", "kv-v2")
+    connections = [http.client.HTTPConnection(fresh.target) for _ in range(600)]
+    for c in connections:
+        c.connect()
+    for c in connections:
+        c.request("PUT", "/v1/kv/data/a", '{"data": {}}', {"X-Vault-Token": fresh.root_token, "Connection": "close"})
+    assert {c.getresponse().status for c in connections} == {200}
+    assert fresh.client.read("kv/metadata/a").data["current_version"] == len(connections)
+
+
 # State beside the store needs a lock, so these are all the places that have some. Of each: what it decides.
 BESIDE_THE_STORE = {
     "seal/seal_internal.h": "the shares given so far, and a join that waits for them: see ROUTES_OF_THE_SEAL",
@@ -125,7 +138,7 @@ BESIDE_THE_STORE = {
     **dict.fromkeys(["engine/pki/pki_crl.c", "engine/transit/transit_key.h", "sys/cors.c", "token/lease_manager.c",
                      "server/standby_settings.c"],
                     "nothing: a copy of what is stored, or whose turn it is to make one"),
-    **dict.fromkeys(["server/front.c", "core/inflight.c", "core/outside.c", "engine/db_call.c",
+    **dict.fromkeys(["server/front.c", "server/way.c", "core/inflight.c", "core/outside.c", "engine/db_call.c",
                      "audit/device.h", "audit/device.c", "sys/monitor.c"], "nothing: requests, connections or lines on their way"),
 }
 # What writes by the seal's state, and the race above that tries it. None: it gives nothing out.

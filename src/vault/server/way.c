@@ -13,6 +13,7 @@
 #include "vault/core/inflight.h"
 #include "vault/core/outside.h"
 #include "vault/core/parse.h"
+#include "vault/core/place.h"
 #include "vault/core/vault.h"
 #include "vault/identity/identity.h"
 #include "vault/identity/mfa.h"
@@ -31,6 +32,8 @@
 #include "vault/token/token.h"
 
 #define ATTEMPTS_MAX 200 /* conflicts in a row; each means that another request got ahead */
+#define RACES_MAX    4   /* After so many conflicts, the requests for one path take turns. */
+#define TURNS        64  /* Paths that share one wait only while both are contended. */
 #define ASYNC_BYTES_MAX                                                                            \
     (128U << 10) /* A request with more memory keeps its thread while it commits. */
 
@@ -567,6 +570,23 @@ static void tell_response(struct request *rq)
     answer_failure(rq, ERR_INTERNAL);
 }
 
+/* Of many writers of one key, each commit lets one win, so some would use up all their attempts.
+ * Long work and calls to a service take no turn, because they would hold up the others. */
+static int attempt_in_turn(struct request *rq, bool active)
+{
+    static pthread_mutex_t turns[] = {[0 ... TURNS - 1] = PTHREAD_MUTEX_INITIALIZER};
+
+    if (rq->attempt < RACES_MAX || !rq->job || rq->job->lane != POOL_QUICK || rq->outside.at)
+        return attempt(rq, active);
+    pthread_mutex_t *turn = &turns[store_hash(rq->vault->store, rq->path) % TURNS];
+    place_wait(rq->vault, true);
+    pthread_mutex_lock(turn);
+    place_wait(rq->vault, false);
+    const int r = attempt(rq, active);
+    pthread_mutex_unlock(turn);
+    return r;
+}
+
 /* The attempt that tells the audit devices leaves things that later ones use: the caller's identity
  * policies, the token inside a wrapping JWT. The memory of each one after it goes with it. */
 static int try_all(struct request *rq, bool active)
@@ -586,7 +606,7 @@ static int try_all(struct request *rq, bool active)
             arena_rewind(rq->arena, &mark);
         mark = *rq->arena;
         marked = rq->audited;
-        r = attempt(rq, active);
+        r = attempt_in_turn(rq, active);
     }
     return r;
 }
