@@ -1,6 +1,7 @@
 """storage "etcd": what is stored, how it is moved, and what standbys show. test_etcd_failover.py has the faults."""
 import concurrent.futures
 import json
+import pathlib
 import re
 import socket
 import subprocess
@@ -158,6 +159,22 @@ def test_large_batches_and_snapshots_reach_old_and_new_nodes(etcd, join):
         assert {path: leader.client.read(path).data["v"] for path in values} == values
         leader.stop()
         rest.remove(leader)
+
+
+@pytest.mark.slow
+def test_a_new_node_does_not_hold_the_snapshot_in_memory(join):
+    def peak_mb(node):
+        return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{node.pid}/status").read_text())[1]) >> 10
+
+    first = join()
+    if "asan" in pathlib.Path(f"/proc/{first.pid}/maps").read_text():
+        pytest.skip("the sanitizer keeps freed memory")
+    for i in range(1600):
+        put(first, f"kv/{i}", v="v" * 100_000)
+    second = join()
+    assert peak_mb(second) < 80
+    first.stop()
+    assert len(active(second).client.list("kv").data["keys"]) == 1600
 
 
 def test_etcd_holds_no_secret_and_no_address(etcd, join):

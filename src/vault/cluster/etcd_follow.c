@@ -1,9 +1,18 @@
 /* etcd_follow: applies the log in etcd to a node's store. */
+#include <sys/mman.h>
+#include <sys/statvfs.h>
+
+#include "base/crc32c.h"
+#include "base/file.h"
 #include "vault/cluster/etcd_log.h"
+#include "vault/core/scratch.h"
 #include "wire/pb/pb.h"
 
 #define PAGE_ENTRIES 32 /* So a response has at most 16 MiB. */
 #define PAGE_PIECES  8
+#define DROP_ENTRIES (4ULL * PAGE_ENTRIES) /* After so many, the store's pages leave the process.  \
+                                            */
+#define ROOM_FACTOR 4 /* The pieces, the store's pages, which may be half empty, and a margin. */
 
 struct reading {
     const struct log_follower *f;
@@ -25,37 +34,61 @@ static int missing(const struct reading *rd, const char *name)
                    rd->f->etcd->prefix, name);
 }
 
-static int read_pieces(const struct reading *rd, struct log_entry *entry, const char *kind,
-                       struct buf *changes)
+/* All data goes through the disk, unless that leaves no room for the store. */
+static int open_scratch(const struct reading *rd, const struct log_entry *entry)
+{
+    const char *dir = store_dir(rd->f->store);
+    struct statvfs fs;
+    const bool on_disk = entry->batch.replaces && dir && statvfs(dir, &fs) == 0 &&
+                         (uint64_t)fs.f_bavail * fs.f_frsize / ROOM_FACTOR > entry->bytes;
+
+    return scratch_file(on_disk ? dir : NULL, rd->e);
+}
+
+/* The caller unmaps the entry's changes. */
+static int read_pieces(const struct reading *rd, struct log_entry *entry, const char *kind)
 {
     struct etcd_name dir =
         etcd_name("pieces/%s/%s/", log_position_text(entry->batch.position).text, kind);
+    cleanup_close int fd = open_scratch(rd, entry);
+    uint64_t bytes = 0;
+    uint32_t crc = 0;
+    int r = 0;
 
-    for (uint64_t i = 0; changes->n < entry->bytes; i += PAGE_PIECES) {
+    if (fd < 0)
+        return fd;
+    for (uint64_t i = 0; r == 0 && bytes < entry->bytes; i += PAGE_PIECES) {
         cleanup_range Etcdserverpb__RangeResponse *page = NULL;
-        int r = etcd_get(rd->f->etcd, etcd_name("%s%08" PRIx64, dir.text, i).text,
-                         etcd_name("%s%08" PRIx64, dir.text, i + PAGE_PIECES).text, &page, rd->e);
+        r = etcd_get(rd->f->etcd, etcd_name("%s%08" PRIx64, dir.text, i).text,
+                     etcd_name("%s%08" PRIx64, dir.text, i + PAGE_PIECES).text, &page, rd->e);
         if (r < 0)
             return r;
         if (!page->n_kvs)
             break;
-        for (size_t k = 0; k < page->n_kvs; k++)
-            if (buf_append_slice(changes, pb_slice(page->kvs[k]->value)) < 0)
-                return missing(rd, dir.text);
+        for (size_t k = 0; r == 0 && k < page->n_kvs; k++) {
+            const struct slice piece = pb_slice(page->kvs[k]->value);
+            bytes += piece.n;
+            crc = crc32c(crc, piece.p, piece.n);
+            r = file_write_fd(fd, piece);
+        }
     }
-    return log_entry_fill(entry, buf_slice(changes)) < 0 ? missing(rd, dir.text) : 0;
+    if (r == 0 && (bytes != entry->bytes || crc != entry->crc))
+        return missing(rd, dir.text);
+    r = r ?: scratch_map(fd, &entry->batch.changes);
+    entry->batch.mapped = entry->batch.changes.n;
+    return r < 0 ? err_set(rd->e, r, "keep a %s in a temporary file", kind) : 0;
 }
 
 static int apply(const struct reading *rd, struct log_entry entry, bool is_snapshot)
 {
     const char *kind = is_snapshot ? "snapshot" : "batch";
-    cleanup_buf struct buf changes;
+    int r = entry.in_pieces ? read_pieces(rd, &entry, kind) : 0;
 
-    buf_init(&changes, (size_t)MIN(entry.bytes, (uint64_t)STORE_MAP_DEFAULT) + 1);
-    int r = entry.in_pieces ? read_pieces(rd, &entry, kind, &changes) : 0;
     if (r < 0)
         return r;
     r = store_apply(rd->f->store, &entry.batch);
+    if (entry.batch.mapped)
+        munmap((void *)(uintptr_t)entry.batch.changes.p, entry.batch.changes.n);
     if (r < 0)
         return err_say(rd->e, r, "apply %s %" PRIu64 " to the copy in the temporary directory: %s",
                        kind, entry.batch.position.index, err_text(r));
@@ -88,8 +121,11 @@ static int apply_after(const struct reading *rd, uint64_t index)
     struct log_position at;
     int r = 0;
 
-    for (uint64_t next = index + 1; r == 0 && next <= rd->state->last.index;)
+    for (uint64_t next = index + 1; r == 0 && next <= rd->state->last.index;) {
         r = apply_page(rd, &next);
+        if ((next - index - 1) % DROP_ENTRIES == 0)
+            store_drop_pages(rd->f->store);
+    }
     if (r == 0)
         r = store_position(rd->f->store, &at);
     if (r == 0 && !log_position_eq(at, rd->state->last))

@@ -34,7 +34,7 @@ struct store {
     /* The committer may exchange env and its map. Others use them under env_lock or readers_mu. */
     MDB_env *env;
     pthread_rwlock_t env_lock;
-    char *dir; /* NULL if the store is volatile or staging. */
+    char *dir; /* NULL if the store is in memory or staging. */
     MDB_dbi keys, meta;
     struct store_log *log; /* NULL if the store stands alone. */
     uint64_t offers;       /* Batches that were offered to the log; the committer counts them. */

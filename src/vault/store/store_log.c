@@ -16,6 +16,11 @@ bool store_has_log(const struct store *s)
     return s->log;
 }
 
+const char *store_dir(const struct store *s)
+{
+    return s->dir;
+}
+
 void store_allow_without_leader(struct store_txn *t)
 {
     t->without_leader = true;

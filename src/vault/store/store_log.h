@@ -31,6 +31,8 @@ struct store_log {
 /* Call it before the first transaction. The log must outlive the store's last commit. */
 void store_set_log(struct store *s, struct store_log *log);
 bool store_has_log(const struct store *s);
+/* The directory that the store was opened in, or NULL if it is in memory or staging. */
+const char *store_dir(const struct store *s);
 
 /* Lets the transaction commit while no node leads, as initialization has to. store_replace always
  * may. */

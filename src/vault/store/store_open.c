@@ -446,7 +446,6 @@ static int open_durable(struct store *s, const struct store_conf *c, struct err 
         return r;
     if (c->staging)
         return open_staging(s, c, r == 1 ? path : NULL, e);
-    s->dir = xstrdup(c->dir);
     if (r == 1)
         discard_staging(c->dir);
     return r == 1 ? open_existing(s, c, path, e) : open_new(s, c, path, e);
@@ -502,6 +501,7 @@ static void take_env(struct store *s, struct store *fresh)
 
 int store_exchange_file(struct store *s, bool (*fill)(struct store *fresh, void *ctx), void *ctx)
 {
+    const bool is_volatile = s->lock_fd < 0;
     cleanup_free char *new = xasprintf("%s/" NEW_NAME, s->dir),
                       *path = xasprintf("%s/" DB_NAME, s->dir);
     cleanup_free char *new_readers = xasprintf("%s-lock", new),
@@ -512,23 +512,27 @@ int store_exchange_file(struct store *s, bool (*fill)(struct store *fresh, void 
     struct stat file;
 
     /* A link keeps the data where the operator wants it. */
-    if (s->old_readers || lstat(path, &file) < 0 || !S_ISREG(file.st_mode) ||
+    if (s->old_readers || (!is_volatile && (lstat(path, &file) < 0 || !S_ISREG(file.st_mode))) ||
         mdb_env_info(old, &info))
         return 0;
-    const struct store_conf conf = {.staging = true, .map_bytes = info.me_mapsize};
+    const struct store_conf conf = {.dir = s->dir, .staging = true, .map_bytes = info.me_mapsize};
     struct store *fresh = xcalloc(1, sizeof *fresh);
     fresh->lock_fd = -1;
     init_mutexes(fresh);
-    int r = open_file(fresh, &conf, new, true, &e) == 0 && fill(fresh, ctx) &&
-            !mdb_env_set_flags(fresh->env, MDB_NOSYNC, 0) && !mdb_env_sync(fresh->env, 1) &&
+    int r = is_volatile ? open_volatile(fresh, &conf, &e) : open_file(fresh, &conf, new, true, &e);
+    r = r == 0 && fill(fresh, ctx);
+    if (r && !is_volatile)
+        r = !mdb_env_set_flags(fresh->env, MDB_NOSYNC, 0) && !mdb_env_sync(fresh->env, 1) &&
             rename(new, path) == 0;
     if (r) {
         take_env(s, fresh);
-        r = rename(new_readers, readers) < 0 || sync_dir(s->dir, &e) < 0 ? -EIO : 1;
+        if (!is_volatile && (rename(new_readers, readers) < 0 || sync_dir(s->dir, &e) < 0))
+            r = -EIO;
         store_return_reader(s, old, NULL);
     }
     store_close(fresh);
-    discard_staging(s->dir);
+    if (!is_volatile)
+        discard_staging(s->dir);
     pthread_rwlock_wrlock(&s->env_lock);
     watch_map(s, path);
     pthread_rwlock_unlock(&s->env_lock);
@@ -542,6 +546,7 @@ int store_open(const struct store_conf *c, struct store **ret, struct err *e)
 
     s->lock_fd = -1;
     s->has_reserve = c->dir && !c->staging;
+    s->dir = c->dir && !c->staging ? xstrdup(c->dir) : NULL;
     s->on_wait = c->on_wait;
     s->wait_ctx = c->wait_ctx;
     s->queue_end = &s->queue;
