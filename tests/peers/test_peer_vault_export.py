@@ -92,6 +92,22 @@ def test_access(new, old, name):
     access.assert_alike(source, (old, new))
 
 
+def test_policies_that_vault_cannot_read_are_reported(old):
+    read = 'capabilities = ["read"]\n'
+    good = [read, read + 'allowed_parameters = { a = ["b", 1], c = [] }', read + '}\npath "a" {' + read]
+    bad = [read + read, 'capabilities = "read"', read + 'required_parameters = "a"', read + 'denied_parameters = { a = "b" }',
+           read + 'denied_parameters = { a = [], a = ["b"] }']
+    texts = [f'\ufeffpath "a" {{\n{rule}\n}}' for rule in bad + good] + ['{"path": [{"a": {"capabilities": ["read"]}}]}']
+    texts.insert(0, '{"path": {"a": [{"capabilities": ["read"]}]}}')
+    for i, text in enumerate(texts):
+        old.policy(f"p{i}", text)
+    tokens = [old.token(f"p{i}")["client_token"] for i in range(len(texts))]
+    with OriginalVault() as new:
+        report = move(old, new, "-accept-omissions")
+        found = [(f"policy/p{i}:" in report, new.client.read("auth/token/lookup-self", by=by).status) for i, by in enumerate(tokens)]
+    assert found == [(True, 500)] * (len(bad) + 1) + [(False, 200)] * (len(good) + 1)
+
+
 def test_leases_outlive_a_token_whose_id_is_not_stored(new):
     with VaultServer() as old, Postgres() as pg:
         s = access.Source(old.start().init_and_unseal())

@@ -4,11 +4,42 @@
 #include "vault/export/export.h"
 #include "vault/import/tables.h"
 #include "vault/raft/node.h"
+#include "wire/config/hcl.h"
+
+enum { RULE_DEPTH = 2 }; /* A policy has "path", then the paths, and then the keys of a rule. */
+
+/* Whether a rule is a list, repeats a key, or has one value in the place of a list.
+ * NOLINTNEXTLINE(misc-no-recursion) */
+static bool is_lenient(const struct json *v, unsigned depth)
+{
+    const bool is_object = v->kind == JSON_OBJ;
+
+    json_each (m, v) {
+        const bool needs_list = depth > RULE_DEPTH || slice_eq_str(m->key, "capabilities") ||
+                                slice_eq_str(m->key, "required_parameters");
+        if (is_object && depth == RULE_DEPTH - 1 && m->kind == JSON_ARR)
+            return true;
+        if (is_object && depth >= RULE_DEPTH &&
+            (json_get_slice(v, m->key) != m || (needs_list && m->kind != JSON_ARR)))
+            return true;
+        if (depth + is_object <= RULE_DEPTH + 1 && is_lenient(m, depth + is_object))
+            return true;
+    }
+    return false;
+}
 
 static int export_policy(struct export_record *record)
 {
     struct arena *a = record->a;
-    const struct slice text = record->value;
+    const struct slice mark = SLICE_LIT("\xef\xbb\xbf"); /* Vault refuses a byte order mark. */
+    const struct slice text =
+        slice_skip(record->value, slice_starts(record->value, mark) ? mark.n : 0);
+    struct json *tree = NULL;
+
+    if (hcl_parse(a, text, &tree, NULL) == 0 && is_lenient(tree, 0))
+        export_omit(record,
+                    "a rule has a repeated key, or missing or extra brackets, so Vault may fail "
+                    "all requests of its holders");
     const struct json *policy =
         OBJECT(a, {"Version", json_i64(a, 2)}, {"Raw", json_str(a, text)},
                {"Templated", json_bool(a, memmem(text.p, text.n, "{{", 2))});
