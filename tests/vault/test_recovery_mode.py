@@ -7,6 +7,7 @@ import pytest
 
 from harness.transit_seal import seal_block, serve_keys
 from harness.vault_nodes import active
+from harness.vault_source import run_export
 from harness.wait import until
 from test_raft_repair import init_with_recovery_key
 
@@ -70,6 +71,20 @@ def test_a_raft_node_becomes_the_only_member_once_the_shares_are_right(raft):
     assert active(restart(first).unseal()).members() == {first.node_id: True}
     shutil.rmtree(second.storage)
     assert second.start().join(first).get("kv/a") == {"x": 1}
+
+
+@pytest.mark.slow
+def test_the_others_serve_until_the_recovered_node_does(raft, tmp_path):
+    first, _, third = raft.voters()
+    recover(third)
+    first.put("kv/a", x=1)
+    first.stop()
+    assert "Unless it was the last active one" in run_export(first, tmp_path / "out", first.keys, "-dry-run").stdout
+    first.start().unseal().put("kv/a", x=2)
+    restart(third).unseal()
+    until(lambda: (first.storage / "raft/superseded").exists())
+    first.stop()
+    assert "all changes since the cluster was recovered" in run_export(first, tmp_path / "out", first.keys, "-dry-run").stdout
 
 
 @pytest.mark.slow

@@ -57,6 +57,19 @@ static int write_files(struct command *c, const char *directory)
     return r;
 }
 
+/* What a node has missed is left out too, including revocations. */
+static void report_cluster(struct command *c)
+{
+    const char *dir = c->conf.storage_path;
+
+    if (dir && raft_is_superseded(dir))
+        omissions_add(&c->omissions, SLICE_LIT("sys/"),
+                      SLICE_LIT("all changes since the cluster was recovered without this node"));
+    else if (dir && raft_refuse_member(c->storage.store, dir, &(struct err){0}) < 0)
+        cli_say(c->cli, "This is one node of a Raft cluster. Unless it was the last active one, it "
+                        "may lack writes and revocations.\n");
+}
+
 static int run(struct command *c, const char *directory)
 {
     struct cli *cli = c->cli;
@@ -66,6 +79,7 @@ static int run(struct command *c, const char *directory)
         return cli_fail(cli, 1, "Interrupted. Nothing was exported.");
     if (r < 0)
         return cli_fail(cli, 1, "Nothing was exported: %s", c->e.code ? c->e.msg : err_text(r));
+    report_cluster(c);
     cli_say(cli, "The export leaves out %s",
             c->omissions.count ? "the following:\n" : "nothing that is stored.");
     omissions_print(&c->omissions, cli->out);

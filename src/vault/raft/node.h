@@ -24,6 +24,7 @@ struct raft_node_conf {
     const char *node_id; /* If it is NULL, a random one is kept in the directory. */
     const char *address; /* It is "host:port" of cluster_addr. */
     int64_t performance_multiplier, trailing_logs;
+    bool recovery_mode;
 };
 
 struct raft_node;
@@ -37,6 +38,8 @@ int raft_node_open(const struct raft_node_conf *conf, struct store *s, uv_loop_t
 int raft_refuse_member(struct store *s, const char *dir, struct err *e);
 /* Returns 0, or ERR_CONFIG if the store is that of a member that holds only its keys so far. */
 int raft_refuse_incomplete(struct store *s, struct err *e);
+/* Whether the cluster was recovered without the node whose directory that is. */
+bool raft_is_superseded(const char *dir);
 /* Returns 0, or ERR_IN_USE if dir has a member's log, so that its store must not be replaced. */
 int raft_refuse_restore(const char *dir, struct err *e);
 

@@ -200,6 +200,13 @@ static int check_log_covers_store(struct raft_node *n, const struct loaded_log *
         "only this node or only the others in " PEERS_FILE);
 }
 
+bool raft_is_superseded(const char *dir)
+{
+    cleanup_free char *path = xasprintf("%s/" SUPERSEDED_FILE, dir);
+
+    return access(path, F_OK) == 0;
+}
+
 /* Nothing is stored before all checks have passed, and the file goes only after that. */
 static int open_member(struct raft_node *n, struct checkpoint *c, const char *peers_path,
                        const struct buf *peers, struct err *e)
@@ -211,7 +218,7 @@ static int open_member(struct raft_node *n, struct checkpoint *c, const char *pe
 
     if (r < 0)
         return err_wrap(e, r, "'%s'", peers_path);
-    if (!peers && access(superseded, F_OK) == 0)
+    if (!peers && raft_is_superseded(n->conf->dir))
         return err_say(e, ERR_CONFIG,
                        "the cluster was recovered without the data in '%s'; " SUPERSEDED_ADVICE,
                        n->conf->dir);

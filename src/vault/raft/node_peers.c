@@ -148,8 +148,9 @@ static int seal_superseded(struct node_job *j)
 
     if (r < 0)
         log_error("storage", "cannot write " SUPERSEDED_FILE, LOG_STR("error", err_text(r)));
-    log_error("storage", "the cluster was recovered by peers.json without this node, which is "
-                         "sealed now; " SUPERSEDED_ADVICE);
+    log_error("storage",
+              "the cluster was recovered by peers.json or -recovery without this node, which is "
+              "sealed now; " SUPERSEDED_ADVICE);
     vault_seal(j->node->cluster.vault);
     return 0;
 }
@@ -279,15 +280,17 @@ static int refuse(struct http_exchange *x, int status, const char *why)
 }
 
 /* The older side gives way, but only to a recovery that has produced a leader. A peers.json that
- * reached too few nodes therefore stops nobody else. */
+ * reached too few nodes therefore stops nobody else. Nor does recovery mode, which serves no
+ * client. */
 static int refuse_epoch(struct raft_node *n, struct http_exchange *x, const struct greeting *g)
 {
     const bool is_newer = replica_membership(n->replica)->epoch > g->epoch;
+    const bool serves = n->status.leader && !n->conf->recovery_mode;
 
     if (!is_newer && g->node.leads)
         leave(n, seal_superseded);
-    return refuse(x, is_newer && n->status.leader ? STATUS_SUPERSEDED : STATUS_STRANGER,
-                  "only one of the two nodes was recovered by peers.json");
+    return refuse(x, is_newer && serves ? STATUS_SUPERSEDED : STATUS_STRANGER,
+                  "only one of the two nodes was recovered by peers.json or -recovery");
 }
 
 /* Only a leader with a lease knows for certain that a node is no member. */

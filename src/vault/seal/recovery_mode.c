@@ -9,8 +9,10 @@
 void recovery_mode_enable(struct vault *v)
 {
     v->seal->recovery_mode = v->conf.raw_endpoint = true;
-    log_warn("core", "recovery mode: run vault operator generate-root -recovery-token. That makes "
-                     "a Raft node the only member of its cluster");
+    log_warn(
+        "core",
+        "recovery mode: run vault operator generate-root -recovery-token. That makes "
+        "a Raft node the only member of its cluster, and its next normal start seals the others");
 }
 
 bool recovery_mode_is_on(const struct vault *v)

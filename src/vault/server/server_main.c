@@ -439,6 +439,7 @@ static int open_vault(struct daemon *d, struct err *e)
     if (r < 0)
         return r;
     d->vault->cluster = d->storage.cluster;
+    d->conf.raft.recovery_mode = d->flags.recovery;
     if (d->flags.recovery)
         recovery_mode_enable(d->vault);
     return seal_configure(d->vault->seal, &d->conf.seal, &d->conf.disabled_seal, &d->conf.tpm, e);
