@@ -62,6 +62,11 @@ def test_other_shares_of_the_same_set_unseal_what_was_imported(new, source, snap
     assert (status["t"], status["n"]) == (2, 3)
 
 
+def test_counts_for_billing_are_no_omission(new, source, tmp_path):
+    source.put("sys/billing/local/2027/01/maxKvCounts", 1)
+    assert imported(new, source, source.write_snapshot(tmp_path / "s")).read("kv1/a").data == {"v": 1}
+
+
 def test_with_a_seal_block_the_first_unseal_is_a_migration(new, source, snapshot, fresh):
     new.settings += "\n" + seal_block(serve_keys(fresh, "key"), "key")
     done = run_import(new, snapshot, source.shares)

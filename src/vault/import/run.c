@@ -118,7 +118,7 @@ static int omit_the_rest(struct import *im)
     static const char *const outside[] = {"namespaces/", "core/", "auth/", "logical/"};
     const struct import_mount all = {im, SLICE_LIT("sys/"), SLICE_LIT("")};
     const struct import_mount *system = import_mount_at(im, SLICE_LIT("sys/"));
-    int r = import_ignore(system, "counters/") ?: import_core(&all);
+    int r = import_ignore(system, "counters/") ?: import_ignore(system, "billing/") ?: import_core(&all);
 
     for (size_t i = 0; r == 0 && i < im->nmounts; i++)
         if (im->mounts[i].auth && im->mounts[i].imported)
