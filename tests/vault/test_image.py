@@ -46,10 +46,14 @@ def test_skopeo_reads_both_formats(archive, tmp_path, kind):
     ("version", "Vault v"), ("-version", "Vault v"), ("vault version", "Vault v"), ("id vault", "uid=100(vault) gid=1000(vault)"),
     ("agent -help", "Usage: vault agent"), ("patch -output-curl-string a b=c", "PATCH"), ("pkill --version", "procps"),
     ("ls /usr/share/doc/libc6", "copyright"), ("tail -n1 /usr/lib/ssl/cert.pem", "END CERTIFICATE"),
-    ("gpg --version", "GnuPG"), ("env TZ=Asia/Tokyo date +%Z", "JST"),
+    ("gpg --version", "GnuPG"), ("env TZ=Asia/Tokyo date +%Z", "JST"), ("nohup pgrep --version", "procps"),
 ])
 def test_the_entry_point_runs_a_command_of_vault_or_a_program(run, words, said):
     assert said in run(*words.split())
+
+
+def test_the_entry_point_finds_the_agent_without_root(run):
+    assert "Usage: vault agent" in run("agent", "-help", flags=["--user=100", "--group=1000"])
 
 
 def test_the_dev_server_listens_everywhere_with_the_given_token(run):
