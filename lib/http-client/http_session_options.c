@@ -8,6 +8,10 @@
 /* S3 wants the hash of the body in a header, even if there is no body. */
 #define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 
+/* A server may refuse a larger body before its end. With HTTP/2, libcurl 7.88 then reports a broken
+ * stream instead of the response. */
+#define HTTP2_BODY_MAX (1U << 20)
+
 /* PUT and POST without a body still say Content-Length: 0. */
 static bool sends_body(const struct http_transfer_conf *c)
 {
@@ -198,6 +202,8 @@ static void set_message(struct http_transfer *t)
         libcurl.easy_setopt(t->curl, CURLOPT_POSTFIELDS, c->body.p ? (const char *)c->body.p : "");
         libcurl.easy_setopt(t->curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)c->body.n);
     }
+    if (c->body.n > HTTP2_BODY_MAX)
+        libcurl.easy_setopt(t->curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     libcurl.easy_setopt(t->curl, CURLOPT_CUSTOMREQUEST, c->method);
     libcurl.easy_setopt(t->curl, CURLOPT_USERAGENT, t->session->conf.user_agent);
     libcurl.easy_setopt(t->curl, CURLOPT_HTTPHEADER,

@@ -90,6 +90,17 @@ static int take(struct request *rq)
  * Putting one back.
  */
 
+bool snapshot_upload_fits(const char *dir, const struct http_request *head)
+{
+    const struct slice length = http_header_get(head, "content-length");
+    struct statvfs fs;
+
+    if (!dir || !length.n || statvfs(dir, &fs) < 0 || !fs.f_blocks)
+        return true;
+    cleanup_free char *digits = xasprintf("%.*s", SLICE_ARG(length));
+    return strtoull(digits, NULL, 10) <= (uint64_t)fs.f_bavail * fs.f_frsize / 2;
+}
+
 /* A store of nothing but what opens the barrier. */
 static int put_ring(struct store *s, struct slice records)
 {
@@ -177,6 +188,8 @@ static int exchange(struct request *rq, const struct snapshot *shot, const uint8
         return r;
     if (r == ERR_NOT_LEADER)
         return req_fail(rq, 503, "nothing was restored, because this node has lost the lead");
+    if (r == -ENOSPC)
+        return req_fail(rq, 500, SNAPSHOT_NO_SPACE);
     if (r < 0)
         return req_fail(rq, 500, "nothing was restored: %s", err_text(r));
     log_info("storage", "restored a snapshot", LOG_U64("records", shot->nrecords));

@@ -16,6 +16,13 @@
     (64ull                                                                                         \
      << 30) /* unpacked: what the store's map can hold; a small file may say it is much more */
 
+/* The upload and its unpacked copy take one size each, and a Raft leader asks for three more. */
+#define SNAPSHOT_NO_SPACE                                                                          \
+    "nothing was restored: the storage's disk needs up to five times the snapshot's size free"
+
+/* Returns false if the disk evidently cannot hold the request's body and its unpacked copy. */
+bool snapshot_upload_fits(const char *dir, const struct http_request *head);
+
 /* Writes what the request's transaction sees to fd. 0, or negative, e set. */
 int snapshot_write(struct request *rq, int fd, struct err *e);
 /* The same to a sink, whose negative result ends the work and is returned. The sink also gets empty
