@@ -87,3 +87,11 @@ def test_recovery_shares_become_key_shares(old, tmp_path):
         assert run_export(sealed, tmp_path, made["recovery_keys"]).returncode == 0
         assert run_import(new, tmp_path, made["recovery_keys"]).returncode == 0
         assert start_imported(new, made["recovery_keys"], made["root_token"]).read("sys/mounts").status == 200
+
+
+def test_the_audit_log_that_the_other_server_needs_is_named(old, tmp_path):
+    old.client.must(old.client.write("sys/audit/a", type="file", options={"file_path": f"{tmp_path}/audit"}))
+    old.stop()
+    assert f"write the audit log {tmp_path}/audit." in run_export(old, tmp_path / "out", old.keys, "-accept-omissions").stderr
+    with VaultServer() as new:
+        assert f"write the audit log {tmp_path}/audit." in run_import(new, tmp_path / "out", old.keys, "-dry-run").stderr

@@ -87,6 +87,8 @@ static int run(struct command *c, const char *directory)
         cli,
         "\nVault will refuse the batch tokens and OIDC access tokens that this server has issued.");
     (void)fflush(cli->out);
+    json_each (file, c->omissions.audit_files)
+        cli_warn(cli, "Vault must be able to write the audit log %.*s.", SLICE_ARG(file->text));
     if (cli->f.dry_run)
         return 0;
     if (c->omissions.count && !cli->f.accept_omissions)

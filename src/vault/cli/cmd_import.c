@@ -306,6 +306,9 @@ static int run(struct command *c)
         cli_say(cli, "The import leaves out the following:\n");
     omissions_print(&c->omissions, cli->out);
     (void)fflush(cli->out);
+    json_each (file, c->omissions.audit_files)
+        cli_warn(cli, "Every new node must be able to write the audit log %.*s.",
+                 SLICE_ARG(file->text));
     if (cli->f.dry_run) {
         if (!c->omissions.count)
             cli_say(cli, "The import leaves out nothing.");

@@ -103,6 +103,7 @@ static int export_device(struct export_record *record, struct json *device)
     for (size_t i = 0; i < ARRAY_LEN(own_options); i++)
         if (json_remove(json_get(device, "options"), slice_str(own_options[i])))
             export_omit(record, "the option %s of %.*s", own_options[i], SLICE_ARG(device->key));
+    omissions_note_device(record->x->job.omissions, device);
     json_remove(device, SLICE_LIT("salt"));
     json_remove(device, SLICE_LIT("chain_key"));
     json_set_cstr(device, "accessor", json_fmt(record->a, "audit_%.*s", SLICE_ARG(uuid)));

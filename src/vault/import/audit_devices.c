@@ -18,6 +18,8 @@ static int import_device(struct import_record *record, const struct json *entry)
                         arena_fmt(a, "audit/%.*s/salt", (int)uuid.n, (const char *)uuid.p), &salt);
     if (r == 0 || r == -ENOENT) /* Vault makes the salt for the first entry. */
         r = audit_adopt(record->rq, entry, salt, &e);
+    if (r == 0)
+        omissions_note_device(record->mount->import->job.omissions, entry);
     if (r != ERR_CONFIG)
         return r;
     return import_omit(record->mount, "audit/%.*s: %s", (int)path.n, (const char *)path.p, e.msg);

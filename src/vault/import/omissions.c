@@ -7,6 +7,7 @@ void omissions_init(struct omissions *o)
     *o = (struct omissions){0};
     arena_init(&o->arena, ARENA_BYTES);
     o->by_mount = json_obj(&o->arena);
+    o->audit_files = json_arr(&o->arena);
 }
 
 void omissions_deinit(struct omissions *o)
@@ -37,6 +38,16 @@ void omissions_add(struct omissions *o, struct slice mount, struct slice line)
         json_set(o->by_mount, printable(&o->arena, mount), lines);
     }
     json_add(lines, json_str(&o->arena, printable(&o->arena, line)));
+}
+
+void omissions_note_device(struct omissions *o, const struct json *device)
+{
+    const struct json *options = json_get(device, "options");
+    const struct slice file =
+        json_get_str(options, json_get(options, "file_path") ? "file_path" : "path");
+
+    if (slice_starts(file, SLICE_LIT("/")))
+        json_add(o->audit_files, json_str(&o->arena, printable(&o->arena, file)));
 }
 
 void omissions_print(struct omissions *o, FILE *out)

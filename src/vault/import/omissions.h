@@ -12,12 +12,15 @@ struct omissions {
     struct arena arena;
     struct json *by_mount; /* {path: [line]} */
     uint64_t count;
+    struct json *audit_files; /* They are kept, but the new server must be able to write them. */
 };
 
 void omissions_init(struct omissions *o);
 void omissions_deinit(struct omissions *o);
 /* Both texts are copied, with control characters replaced. */
 void omissions_add(struct omissions *o, struct slice mount, struct slice line);
+/* Adds the file of an entry of the audit table to audit_files, if it has one. */
+void omissions_note_device(struct omissions *o, const struct json *device);
 /* Prints each mount's path, in order, with its lines indented below it. */
 void omissions_print(struct omissions *o, FILE *out);
 
