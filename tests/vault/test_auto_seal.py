@@ -234,7 +234,7 @@ def reload(v, *blocks):
     v.settings, before = "".join(blocks), len(v.log)
     v.write_config()
     v.process.send_signal(signal.SIGHUP)
-    until(lambda: "reloaded certificates" in v.log[before:])
+    until(lambda: "opened audit and log files" in v.log[before:])
     return v.log[before:]
 
 

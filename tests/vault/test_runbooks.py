@@ -285,6 +285,21 @@ def test_debug_ends_although_the_server_hangs(fresh, duration):
     assert json.loads((fresh.dir / "a/index.json").read_text())["errors"]
 
 
+def test_diagnose_and_the_log_name_an_audit_device_that_fails(fresh):
+    sh(fresh, "mkdir logs; vault audit enable file file_path=$PWD/logs/audit; rm -r logs; vault operator diagnose", 2)
+    assert fresh.restart().client.read("sys/mounts").status == 500
+    assert "[ failure ] Check Health: no audit device" in sh(fresh, "vault operator diagnose", 1)
+    until(lambda: 'error="no audit device is writable"' in fresh.log)
+
+
+def test_a_certificate_that_was_not_reloaded_is_not_reported_as_reloaded(new_vault):
+    server = new_vault(tls=True).start()
+    os.unlink(server.tls.key)
+    server.process.send_signal(signal.SIGHUP)
+    until(lambda: "opened audit and log files" in server.log)
+    assert "certificates not reloaded" in server.log and "reloaded certificates" not in server.log
+
+
 def test_debug_keeps_what_it_has_when_it_is_interrupted(fresh):
     with subprocess.Popen([fresh.binary, "debug", "-output=a.tgz"], env=environment(fresh), cwd=fresh.dir, stdout=subprocess.PIPE) as debug:
         assert b"Starting" in debug.stdout.readline()

@@ -149,6 +149,23 @@ static void check_seal(struct diagnosis *d, const struct seal_conf *conf)
     auto_seal_free(seal);
 }
 
+/* An unsealed server may still refuse every request. */
+static void check_health(struct diagnosis *d)
+{
+    static const char name[] = "Check Health";
+    const struct api_call call = {"GET", "sys/health", "check_audit=true", .aside = true,
+                                  .good = {429, 474}};
+    struct api_answer a;
+
+    if (api_call(d->cli, &call, &a) < 0)
+        report(d, WARNING, name, d->cli->error);
+    else if (json_get_bool(a.json, "audit_failing", false) ||
+             json_get_bool(a.json, "audit_unwritable", false))
+        report(d, FAILURE, name, "no audit device is writable on this node");
+    else if (a.status == 474)
+        report(d, FAILURE, name, "this node has no leader, or cannot write to its disk");
+}
+
 /* Returns whether a server responds. */
 static bool check_server(struct diagnosis *d)
 {
@@ -169,6 +186,8 @@ static bool check_server(struct diagnosis *d)
     const bool sealed = json_get_bool(a.json, "sealed", true);
     report(d, sealed ? WARNING : SUCCESS, sealed ? "Sealed" : "Unsealed", "");
     report(d, SUCCESS, "Storage", cli_str(c, json_get_str(a.json, "storage_type")));
+    if (!sealed)
+        check_health(d);
     return true;
 }
 

@@ -89,8 +89,9 @@ static int find_slot(const struct hsm *h, CK_SLOT_ID *ret)
     if (r < 0 || found == 1)
         return r;
     return unreadable
-               ?: err_say(h->e, ERR_CONFIG, "the HSM has %s such token",
-                          found ? "more than one" : "no");
+               ?: err_say(h->e, ERR_CONFIG, "the HSM has %s",
+                          found ? "more than one such token"
+                                : "no such token, or hides it from this user");
 }
 
 static int log_in(struct hsm *h)
@@ -160,13 +161,16 @@ static int use_aes(const struct hsm *h, struct pkcs11_call *c)
                          8UL * AEAD_TAG_BYTES};
     CK_MECHANISM mechanism = {CKM_AES_GCM, &gcm, sizeof gcm};
     CK_OBJECT_HANDLE key = 0;
-    const int r = find_key(h, CKO_SECRET_KEY, &key);
+    int r = find_key(h, CKO_SECRET_KEY, &key);
 
     if (r == 0 && c->encrypts) {
         c->out.n = AEAD_NONCE_BYTES;
         crypto_random(c->out.bytes, c->out.n);
     }
-    return r ?: transform(h, c, &mechanism, key, c->encrypts ? 0 : AEAD_NONCE_BYTES);
+    if (r < 0 || c->encrypts)
+        return r ?: transform(h, c, &mechanism, key, 0);
+    r = transform(h, c, &mechanism, key, AEAD_NONCE_BYTES);
+    return r < 0 ? err_wrap(h->e, r, "the token may have another key of that name") : 0;
 }
 
 static int use_rsa(const struct hsm *h, struct pkcs11_call *c)

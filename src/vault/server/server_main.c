@@ -189,7 +189,7 @@ static void on_dump(void *ctx, int number)
 static void reopen(struct daemon *d)
 {
     audit_reopen(d->vault->audit);
-    log_info("core", "reloaded certificates, opened audit and log files again");
+    log_info("core", "opened audit and log files again");
 }
 
 static void on_reopen(uv_timer_t *t)
@@ -219,6 +219,8 @@ static void on_reload(void *ctx, int number)
         if (d->served[i].tls && tls_context_reload(d->served[i].tls, &e) < 0)
             log_error("core", "certificates not reloaded, the old ones stay",
                       LOG_STR("error", e.msg));
+    if (!e.code)
+        log_info("core", "reloaded certificates");
     publish_validity(d);
     aliases_update(d->io, &d->conf);
     log_file_reopen(d->log_file);

@@ -265,6 +265,9 @@ static int spend(struct request *rq, void *ctx)
  * One attempt.
  */
 
+/* The caller is told of an internal error, as by Vault, and the log gets the cause. */
+#define REQ_UNAUDITED (REQ_ELSEWHERE - 1)
+
 /* Monitoring has to work while the node is sealed, and while its audit devices fail. */
 static bool works_sealed(const struct request *rq)
 {
@@ -283,7 +286,7 @@ static int tell_request(struct request *rq, const char *error)
     if (audit_request(rq->vault->audit, rq, slice_str(error)) == 0)
         return 0;
     metric_add(COUNT_AUDIT_REQUEST_FAILURE);
-    return ERR_INTERNAL;
+    return REQ_UNAUDITED;
 }
 
 /* The error texts a refused request is audited with. */
@@ -541,7 +544,9 @@ static void answer_failure(struct request *rq, int r)
     if (!known[i].callers)
         log_error("core", "request failed", LOG_STR("request_id", rq->id),
                   LOG_STR("operation", vault_op_name(rq->op)),
-                  LOG_STR("error", r == STORE_UNCONFIRMED ? known[i].text : err_text(r)));
+                  LOG_STR("error", r == REQ_UNAUDITED       ? "no audit device is writable"
+                                   : r == STORE_UNCONFIRMED ? known[i].text
+                                                            : err_text(r)));
     req_fail(rq, known[i].status, "%s%s", known[i].text, advice_for(rq, r));
 }
 
@@ -567,7 +572,7 @@ static void tell_response(struct request *rq)
         return;
     metric_add(COUNT_AUDIT_RESPONSE_FAILURE);
     rq->resp = (struct response){0};
-    answer_failure(rq, ERR_INTERNAL);
+    answer_failure(rq, REQ_UNAUDITED);
 }
 
 /* Of many writers of one key, each commit lets one win, so some would use up all their attempts.
