@@ -1,9 +1,11 @@
 """Nodes with storage "raft": joining, failing over, catching up, and changes of the members."""
+import os
 import re
 import shutil
 
 import pytest
 
+from harness.disk import disk_of, fill_up
 from harness.ports import free_port
 from harness.vault import b64
 from harness.vault_nodes import active
@@ -117,6 +119,26 @@ def test_a_large_snapshot_goes_into_a_new_file_unless_the_store_is_a_link(raft, 
     for path, value in {**values, "kv/last": {"x": "1"}}.items():
         assert until(lambda p=path: second.client.read(p, headers={"X-Vault-No-Request-Forwarding": "1"}).status == 200)
         assert second.get(path) == value
+
+
+@pytest.mark.slow
+def test_a_snapshot_that_fills_the_disk_is_installed_once_there_is_room(raft):
+    first, second = raft.first(multiplier=600, block="trailing_logs = 5"), raft.new(multiplier=600)
+    with disk_of(400) as disk:
+        second.storage = disk / "storage"
+        active(first, second.start().join(first, non_voter=True))
+        until(lambda: "installed a snapshot" in second.log)
+        second.stop()
+        for i in range(300):
+            first.put(f"kv/{i}", x="x" * 130_000)
+        ballast = fill_up(disk)
+        os.truncate(ballast, ballast.stat().st_size - (50 << 20))
+        second.start().unseal()
+        # The first attempt has taken the last block.
+        until(lambda: first.log.count("sending a snapshot") > 3 or not second.alive())
+        assert second.alive() and "disk may be full" in second.log, second.log
+        ballast.unlink()
+        until(lambda: second.client.read("kv/299", headers={"X-Vault-No-Request-Forwarding": "1"}).status == 200)
 
 
 @pytest.mark.slow

@@ -12,17 +12,18 @@
 #include "vault/store/store_internal.h"
 #include "vault/store/store_tail.h"
 
-#define DB_NAME      "store.db"
-#define READERS_NAME DB_NAME "-lock" /* LMDB's reader table */
-#define NEW_NAME     "store.db.new"  /* until it is whole */
-#define LOCK_NAME    "store.lock"
-#define FORMAT_KEY   "format"
-#define FORMAT       1u
-#define DBS          2                       /* "keys" and "meta" */
-#define READERS      (STORE_READERS_MAX + 8) /* those who only ask for figures too */
-#define MAP_MIN      (1u << 20)              /* less does not even hold the empty tables for long */
-#define RESERVE_MAX  (64u << 20)             /* room to delete in when the map is full ... */
-#define RESERVE_PART 8                       /* ... but no more than this part of a small map */
+#define DB_NAME       "store.db"
+#define READERS_NAME  DB_NAME "-lock" /* LMDB's reader table */
+#define NEW_NAME      "store.db.new"  /* until it is whole */
+#define LOCK_NAME     "store.lock"
+#define FORMAT_KEY    "format"
+#define FORMAT        1u
+#define DBS           2                       /* "keys" and "meta" */
+#define READERS       (STORE_READERS_MAX + 8) /* those who only ask for figures too */
+#define READERS_BYTES ((READERS + 4L) * 64)   /* A cache line each, and a header. */
+#define MAP_MIN       (1u << 20)  /* less does not even hold the empty tables for long */
+#define RESERVE_MAX   (64u << 20) /* room to delete in when the map is full ... */
+#define RESERVE_PART  8           /* ... but no more than this part of a small map */
 #define DAMAGED                                                                                    \
     "vault: storage '%s' is damaged: a page leads nowhere; stopped before anything was made "      \
     "worse; " STORE_REPAIR_ADVICE
@@ -233,11 +234,23 @@ static void watch_map(struct store *s, const char *path)
     map_fault_watch(fd, "liblmdb", said);
 }
 
+/* LMDB maps its reader table without allocating it, which on a full disk ends in SIGBUS. */
+static int allocate_readers(const char *store, struct err *e)
+{
+    cleanup_free char *path = xasprintf("%s-lock", store);
+    cleanup_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    const int code = fd < 0 ? errno : posix_fallocate(fd, 0, READERS_BYTES);
+
+    return code == ENOSPC || code == EDQUOT ? err_set(e, -code, "make '%s'", path) : 0;
+}
+
 static int open_file(struct store *s, const struct store_conf *c, const char *path, bool is_new,
                      struct err *e)
 {
-    int r = open_env(s, c, path, e);
+    int r = is_new ? allocate_readers(path, e) : 0;
 
+    if (r == 0)
+        r = open_env(s, c, path, e);
     if (r == 0)
         r = check_length(s, path, e);
     if (r < 0)
