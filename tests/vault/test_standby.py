@@ -1,6 +1,8 @@
 """What a standby with a cluster_addr does with a request, with either storage: forwarding, reads, and the keys of the link."""
 import concurrent.futures
+import glob
 import json
+import os
 import socket
 import ssl
 
@@ -232,3 +234,18 @@ def test_the_cluster_port_refuses_a_stranger_and_is_closed_while_sealed(pair):
         with socket.socket() as s:
             return s.connect_ex(("127.0.0.1", first.cluster_port)) != 0
     until(closed)
+
+
+@pytest.mark.slow
+def test_a_standby_with_a_wrong_clock_does_not_judge_tokens(pair):
+    library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1") or pytest.skip("libfaketime is not installed")
+    first, second = pair()
+    first.client.must(first.client.write("kv/a", x=1))
+    token = first.token(first.policy("reader", 'path "kv/*" { capabilities = ["read"] }'), ttl="1h")["client_token"]
+    assert second.client.read("kv/a", by=token).status == 200 and "clock differs" not in second.log
+    second.env = dict(LD_PRELOAD=library[0], FAKETIME="+2h", DONT_FAKE_MONOTONIC="1",
+                      ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+    second.restart()
+    until(lambda: second.health() == 429)
+    assert [second.client.read("kv/a", by=token).status for _ in range(9)] == [200] * 9
+    until(lambda: second.log.count("clock differs") == 1)

@@ -1,5 +1,6 @@
 #include "vault/server/read_index.h"
 
+#include "base/log.h"
 #include "vault/cluster/cluster.h"
 #include "vault/cluster/pack.h"
 #include "vault/store/store_log.h"
@@ -8,6 +9,7 @@
 #define QUESTION_MS 1000
 #define CATCH_UP_MS 50 /* If the store lags by more, forwarding is faster. */
 #define POLL_MS     1
+#define SKEW_MAX_S  5 /* Well above QUESTION_MS, which a response may have been under way. */
 
 struct read_index {
     struct vault *vault;
@@ -18,7 +20,7 @@ struct read_index {
     uv_timer_t timer;
     struct link_call *question;
     struct list arrived, asked, lagging;
-    bool stopped;
+    bool stopped, skewed;
 };
 
 static void release_all(struct read_index *x, struct list *reads)
@@ -54,6 +56,20 @@ static void release_caught_up(uv_timer_t *timer)
     x->flush(x->ctx);
 }
 
+/* The active node's clock decides which tokens have expired. Release 0.3 does not send its time. */
+static bool clock_agrees(struct read_index *x, struct unpack *u)
+{
+    const uint64_t their_ns = unpack_u64(u), our_ns = clock_wall_ns(x->vault->clock);
+    const uint64_t skew_s = (their_ns > our_ns ? their_ns - our_ns : our_ns - their_ns) / NS_PER_S;
+    const bool skewed = !u->result && skew_s >= SKEW_MAX_S;
+
+    if (skewed && !x->skewed)
+        log_warn("core", "this node's clock differs from the active node's, so reads are forwarded",
+                 LOG_U64("seconds", skew_s));
+    x->skewed = skewed;
+    return !skewed;
+}
+
 static void on_response(void *ctx, const struct link_response *response)
 {
     struct read_index *x = ctx;
@@ -63,7 +79,7 @@ static void on_response(void *ctx, const struct link_response *response)
     x->question = NULL;
     needed.index = unpack_u64(&u);
     needed.id = unpack_u64(&u);
-    if (response->status != 200 || u.result)
+    if (response->status != 200 || u.result || !clock_agrees(x, &u))
         release_all(x, &x->asked);
     list_for_each (it, &x->asked) {
         container_of(it, struct held_read, node)->needed = needed;
@@ -108,7 +124,7 @@ void read_index_hold(struct read_index *x, struct held_read *read)
 static void respond(void *ctx, struct http_exchange *exchange)
 {
     struct read_index *x = ctx;
-    uint8_t bytes[2 * sizeof(uint64_t)];
+    uint8_t bytes[3 * sizeof(uint64_t)];
     struct log_position at;
 
     if (!cluster_is_active(x->vault->cluster) || store_position(x->vault->store, &at) < 0) {
@@ -117,6 +133,7 @@ static void respond(void *ctx, struct http_exchange *exchange)
     }
     put_le64(bytes, at.index);
     put_le64(bytes + sizeof at.index, at.id);
+    put_le64(bytes + sizeof at.index + sizeof at.id, clock_wall_ns(x->vault->clock));
     http_reply(exchange, 200, NULL, slice_of(bytes, sizeof bytes));
 }
 
