@@ -179,6 +179,12 @@ def test_shares_go_on_working_beside_a_block_that_0_3_ignored(new_vault, text):
     assert has_data(restart(v, text).unseal())
 
 
+def test_migrate_does_not_pass_for_done_on_a_server_that_shares_have_unsealed(new_vault, hsm):
+    v = restart(initialize(new_vault(env=hsm).start()), pkcs11()).unseal()
+    assert "restart it" in v.client.write("sys/unseal", key=v.keys[0], migrate=True).errors[0]
+    assert give(restart(v, pkcs11()), "unseal", v.keys, migrate=True).json["type"] == "pkcs11"
+
+
 def test_a_mistake_in_the_block_of_the_stored_seal_is_named(new_vault, hsm):
     v = initialize(new_vault(settings=pkcs11(), env=hsm).start())
     v.stop()

@@ -141,6 +141,11 @@ static int check_plan(struct request *rq, struct unsealing *u)
         return r == ERR_CONFIG ? req_fail(rq, 500, "%s", e.msg) : r;
     if (!req_bool(rq, "migrate") && !u->plan.from && u->plan.to && u->plan.to->type->was_ignored)
         u->plan.to = NULL;
+    if (!seal_sealed(rq->vault->seal) && !u->plan.from && u->plan.to &&
+        u->plan.to->type->was_ignored)
+        return req_fail(rq, 400,
+                        "this server was unsealed without -migrate; restart it, and enter the "
+                        "shares with -migrate");
     if (!seal_sealed(rq->vault->seal) || req_bool(rq, "migrate") == seal_plan_migrates(&u->plan))
         return 0;
     if (req_bool(rq, "migrate") && may_be_migrated(rq->vault))
