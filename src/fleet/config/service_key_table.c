@@ -55,6 +55,7 @@ const struct service_key service_keys[] = {
     {"vault.max_lease_ttl", VALUE_DURATION},
     {"vault.default_max_request_duration", VALUE_DURATION},
     {"vault.disable_standby_reads", VALUE_BOOL},
+    {"vault.exportable_tokens", VALUE_BOOL},
     {"vault.ui", VALUE_BOOL},
     {"vault.disable_mlock", VALUE_BOOL},
     {"vault.enable_response_header_hostname", VALUE_BOOL},
