@@ -1,6 +1,7 @@
 """Nodes with storage "raft" where two features meet: a disk that is nearly full, refused joins, and lost responses."""
 import concurrent.futures
 import contextlib
+import ctypes
 import os
 import signal
 import socket
@@ -233,3 +234,19 @@ def test_a_burst_at_a_standby_opens_connections_to_the_active_node_gradually(raf
             time.sleep(0.01)
         first.process.send_signal(signal.SIGCONT)
         assert {c._connection.getresponse().status for c in clients} <= {403, 307}
+
+
+def test_a_child_with_copies_of_the_descriptors_does_not_keep_the_cluster_port(raft):
+    """The HSM's process has them for a moment, just when the node has unsealed."""
+    node, pidfd_getfd = raft.new().start(), 438
+    process = os.pidfd_open(node.process.pid)
+    copies = [fd for number in range(128) if (fd := ctypes.CDLL(None).syscall(pidfd_getfd, process, number, 0)) >= 0]
+    try:
+        if not copies:
+            pytest.skip("copying the server's descriptors needs root")
+        node.init_and_unseal()
+        until(lambda: "for other nodes" in node.log)
+        assert "cannot listen" not in node.log
+    finally:
+        for fd in process, *copies:
+            os.close(fd)

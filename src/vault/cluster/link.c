@@ -234,11 +234,14 @@ static void go_on_closing(struct endpoint *p)
         endpoint_free(p);
 }
 
+/* A child that the seal is just starting has copies of the sockets, so closing is not enough. */
 static void release_ports(struct link *l)
 {
     for (size_t i = 0; i < l->naddresses; i++)
-        if (l->reserved[i] >= 0)
+        if (l->reserved[i] >= 0) {
+            (void)setsockopt(l->reserved[i], SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
             close(take_fd(&l->reserved[i]));
+        }
 }
 
 static bool secret_of(void *endpoint, uint32_t term, uint8_t ret[TLS_SHARED_KEY_BYTES])
