@@ -207,3 +207,13 @@ def test_an_account_without_a_lease_is_swept_after_a_crash(fresh, slapd):
         assert "v_root" in slapd.tool("cat")
         c.must(c.delete("sys/mounts/ldap"))
     assert "v_root" not in slapd.tool("cat")
+
+
+def test_a_release_that_lacks_an_engine_keeps_its_leases(new_vault, slapd):
+    c = mount(new_vault(settings="raw_storage_endpoint = true").start().init_and_unseal(), slapd)
+    c.must(c.write("ldap/role/app", DYNAMIC_ROLE))
+    lease, mounts = c.read("ldap/creds/app").json["lease_id"], c.read("sys/raw/core/mounts").data["value"]
+    for table, status in (mounts.replace('"ldap"', '"later"'), 400), (mounts, 204):
+        c.must(c.write("sys/raw/core/mounts", value=table))
+        c.must(c.write("sys/leases/revoke", lease_id=lease), status)
+    assert "v_root" not in slapd.tool("cat")

@@ -41,7 +41,9 @@ static int end_secret(struct request *rq, const struct lease *l, struct err *e)
     const struct mount *m = lease_mount(rq, l->id);
     struct lease_place saved;
 
-    if (!m || !m->engine || !m->engine->revoke)
+    if (m && !m->engine) /* A later release has mounted it, and can still revoke the secret. */
+        return err_say(e, ERR_INTERNAL, "this release has no engine %.*s", SLICE_ARG(m->type));
+    if (!m || !m->engine->revoke)
         return 0;
     /* What the engine has to say is no answer to the request that ended the lease. */
     struct response answer = rq->resp;
