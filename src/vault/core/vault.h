@@ -37,7 +37,7 @@ struct vault_conf {
     const char *reported_version; /* in sys/health and sys/seal-status; NULL: VAULT_VERSION */
     const char *storage_path; /* where files for a while may lie; NULL: everything is in memory */
     bool raw_endpoint, ui, introspection;
-    bool exportable_tokens; /* New tokens have the form of Vault's, and their ids are stored. */
+    bool exportable_tokens; /* The ids of new tokens are stored. */
     bool no_lockout;        /* names may fail to log in as often as they like */
     bool forwards;          /* As a standby it can send requests to the active node. */
     bool no_standby_reads;  /* As a standby it serves no reads itself. */
