@@ -128,7 +128,7 @@ int bulk_commit(struct bulk *b, struct store *s, uint64_t *done)
 {
     MDB_cursor *cursor = NULL;
     MDB_txn *txn = NULL;
-    int r = 0;
+    int r = 0, fd;
 
     assert(!s->log);
     int rc = mdb_txn_begin(s->env, NULL, 0, &txn) ?: mdb_cursor_open(txn, s->keys, &cursor);
@@ -142,6 +142,9 @@ int bulk_commit(struct bulk *b, struct store *s, uint64_t *done)
         mdb_txn_abort(txn);
     else
         rc = mdb_txn_commit(txn);
+    /* The disk works meanwhile, so that store_publish has little to wait for. */
+    if (s->staging_dir && mdb_env_get_fd(s->env, &fd) == 0)
+        (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
     store_bump_all(s, ++s->seq);
     store_drop_pages(s);
     return r ?: store_commit_code(s, rc) ?: b->n > 0;
