@@ -4,8 +4,8 @@
 
 #include "vault/audit/audit.h"
 
-#define AUDIT_HEALTH_MS 1000 /* Between two checks. Requests may fail so long before a handover.   \
-                              */
+/* Between two checks. Requests may fail so long before a handover. */
+#define AUDIT_HEALTH_MS 1000
 
 /* Returns whether this node cannot audit or, as a standby, could not. It may wait for a device, and
  * only one thread may call it at a time. */

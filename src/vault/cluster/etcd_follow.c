@@ -10,9 +10,9 @@
 
 #define PAGE_ENTRIES 32 /* So a response has at most 16 MiB. */
 #define PAGE_PIECES  8
-#define DROP_ENTRIES (4ULL * PAGE_ENTRIES) /* After so many, the store's pages leave the process.  \
-                                            */
-#define ROOM_FACTOR 4 /* The pieces, the store's pages, which may be half empty, and a margin. */
+/* After so many, the store's pages leave the process. */
+#define DROP_ENTRIES (4ULL * PAGE_ENTRIES)
+#define ROOM_FACTOR  4 /* The pieces, the store's pages, which may be half empty, and a margin. */
 
 struct reading {
     const struct log_follower *f;
