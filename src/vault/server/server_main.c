@@ -109,6 +109,7 @@ struct daemon {
     struct chore audit, sweep, usage, reopen;
     bool settled; /* The code that starting and unsealing needed has been given back. */
     bool ending, is_locked;
+    _Atomic bool reload_failed; /* A certificate could not be loaded at the last SIGHUP. */
 };
 
 /*
@@ -189,7 +190,8 @@ static void on_dump(void *ctx, int number)
 static void reopen(struct daemon *d)
 {
     audit_reopen(d->vault->audit);
-    log_info("core", "opened audit and log files again");
+    log_info("core", d->reload_failed ? "opened audit and log files again"
+                                      : "reloaded certificates, opened audit and log files again");
 }
 
 static void on_reopen(uv_timer_t *t)
@@ -219,8 +221,7 @@ static void on_reload(void *ctx, int number)
         if (d->served[i].tls && tls_context_reload(d->served[i].tls, &e) < 0)
             log_error("core", "certificates not reloaded, the old ones stay",
                       LOG_STR("error", e.msg));
-    if (!e.code)
-        log_info("core", "reloaded certificates");
+    d->reload_failed = e.code;
     publish_validity(d);
     aliases_update(d->io, &d->conf);
     log_file_reopen(d->log_file);
