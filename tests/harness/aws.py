@@ -56,6 +56,8 @@ def signed(key, service, headers, body, region="us-east-1"):
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         aws, body = self.server, self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if len(body) < int(self.headers.get("Content-Length", 0)):
+            return  # The client was stopped, and moto would wait for the rest.
         call = {"Action": self.headers.get("X-Amz-Target", self.path).split(".")[-1], **dict(urllib.parse.parse_qsl(body.decode()))}
         aws.calls.append(call)
         aws.headers = self.headers

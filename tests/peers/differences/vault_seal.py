@@ -12,5 +12,7 @@ DIFFERENCES = {
           ["recovery/threshold above shares", "to transit/wrong 2", "disabled block left/migrate"], ["errors.0: *"]),
         D("`vault operator rekey -init` prints the empty line after its warning on stderr, with the warning. Vault prints it on stdout.",
           ["own commands/rekey barrier", "own commands/rekey recovery"], ["stdout: lacks ''"]),
+        D("After a rekey of the root key under an auto seal, the command says that the recovery keys stay. Vault speaks of new shares.",
+          ["own commands/rekey barrier 3"], ["stdout: adds *", "stdout: lacks *"]),
     ],
 }
