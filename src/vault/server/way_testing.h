@@ -87,7 +87,8 @@ static int send_from(struct world *w, const char *addr, const char *token, const
     arena_set_spare(&a, REQUEST_SPARE_BYTES);
     if (parse_request(&rq) == 0)
         while (!vault_handle(w->v, &rq))
-            job.lane = place_move(&rq) == POOL_RUN_SLOW ? POOL_SLOW : POOL_LONG;
+            if (!rq.commit.pending) /* There is no pool, so the next call commits. */
+                job.lane = place_move(&rq) == POOL_RUN_SLOW ? POOL_SLOW : POOL_LONG;
     w->lane = job.lane;
     w->used = a.used;
     w->scarce = arena_failed(&a);
