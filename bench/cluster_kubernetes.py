@@ -5,33 +5,23 @@ import subprocess
 import time
 from typing import Any
 
-from common import BUILD, cpu_seconds, memory, say
+from common import BUILD, Row, cpu_seconds, memory, say
+from etcd_client import TLS, listen_with_tls
 from harness.cluster import Cluster  # type: ignore
-from harness.server import free_ports  # type: ignore
 
 MULTIPLES = (0.25, 0.5, 1, 1.5, 2, 3, 4, 6, 8, 10, 12, 15, 20, 25, 30, 40, 50, 70, 100)
 STEP_S, FULL_S = 6, 120
 P99_MAX_MS = 50
 SETTLE_S = 6
-ARGS = ["--auto-tls", "--peer-auto-tls", "--quota-backend-bytes=8000000000"]
+ARGS = [*TLS, "--quota-backend-bytes=8000000000"]
+CORES = 8  # These are two for each member and for the load. Upstream cannot hold the plain load with two in all.
 
 ROWS = [
-    ("k8s", "Kubernetes of 5,000 nodes: the highest multiple of its load with a 99th percentile up to 50 ms", "x"),
-    ("k8s_p99", "99th percentile under the plain load", "ms"),
-    ("k8s_cpu", "CPU time of all members under it, share of one core", "%"),
-    ("k8s_memory", "anonymous memory of the largest member under it", "MiB"),
+    Row("k8s", "Kubernetes of 5,000 nodes: the highest multiple of its load with a 99th percentile up to 50 ms", "x", cores=CORES),
+    Row("k8s_p99", "99th percentile under the plain load", "ms", cores=CORES),
+    Row("k8s_cpu", "CPU time of all members under it, share of one core", "%", cores=CORES),
+    Row("k8s_memory", "anonymous memory of the largest member under it", "MiB", cores=CORES),
 ]
-
-
-def listen_with_tls(cluster: Any) -> str:
-    """Gives each member a second address for clients, and returns these."""
-    targets = []
-    for member, port in zip(cluster.members, free_ports(len(cluster.members))):
-        targets.append(f"{member.host}:{port}")
-        member.peer_scheme = "https"
-        member.args += ["--listen-client-urls", f"{member.url},https://{targets[-1]}"]
-    cluster.tell()
-    return ",".join(targets)
 
 
 def step(cluster: Any, load: Any, multiple: float, seconds: int) -> dict[str, float]:
@@ -59,7 +49,7 @@ def highest_multiple(cluster: Any, load: Any) -> float:
 
 def part_kubernetes(binary: str, args: argparse.Namespace, folder: str) -> dict[str, float]:
     with Cluster(binaries=[binary] * 3, args=ARGS) as cluster:
-        command = [str(BUILD / "bench/bench_kubernetes"), "--targets", listen_with_tls(cluster)]
+        command = [str(BUILD / "bench/bench_kubernetes"), "--targets", ",".join(listen_with_tls(cluster))]
         cluster.start().wait_leader()
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
             if not load.stdout or load.stdout.readline() != "ready\n":

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 BUILD = ROOT / os.environ.get("BUILD_DIR", "build-bench")
@@ -18,7 +18,7 @@ WARM_UP_S = 1  # h2load's, which costs CPU time too
 # h2load reads the request from its file for every call: from memory, or that is a tenth of its time.
 BODIES = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 PANEL_WIDTH, PANEL_HEIGHT, PANELS_IN_ROW = 480, 260, 2
-FIGURES_BEGIN, FIGURES_END = "<!-- From here on made by ./dev bench. -->\n", "<!-- Up to here made by ./dev bench. -->\n"
+FIGURES_BEGIN, FIGURES_END = "<!-- From here on made by ./dev bench", "<!-- Up to here made by ./dev bench. -->\n"
 
 
 def say(text: str) -> None:
@@ -92,17 +92,47 @@ def number(v: float, unit: str) -> str:
     return text + (unit if unit == "/s" else f" {unit}")
 
 
+class Row(NamedTuple):
+    key: str
+    text: str
+    unit: str
+    target: str = ""  # This is a ratio, unless it has a unit.
+    cores: int = 1  # With fewer, the peer's figure shows their lack, and the row gets no ratio.
+
+
+def with_spread(values: Sequence[float], unit: str) -> str:
+    """The median, and the lowest and the highest of several values."""
+    low, high = (number(v, "").strip() for v in (min(values), max(values)))
+    return number(statistics.median(values), unit) + (f" ({low}–{high})" if len(values) > 1 else "")
+
+
+def comparison(rows: Sequence[Row], seen: dict[str, dict[str, list[float]]], peer: str) -> list[str]:
+    """A table of the rows that were measured. `seen` has each row's values for "ours" and for "peer"."""
+    lines = [f"| | stead | {peer} | ratio | target |", "|---|--:|--:|--:|--:|"]
+    for row in (row for row in rows if row.key in seen["ours"]):
+        ours, theirs = seen["ours"][row.key], seen["peer"][row.key]
+        comparable = statistics.median(theirs) and len(os.sched_getaffinity(0)) >= row.cores
+        ratio = f"{statistics.median(ours) / statistics.median(theirs):.3g}" if comparable else "none"
+        lines.append(f"| {row.text} | {with_spread(ours, row.unit)} | {with_spread(theirs, row.unit)} | {ratio} | {row.target} |")
+    return lines
+
+
 def machine() -> str:
     cpu = re.search(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text())
     return (f"{cpu[1] if cpu else platform.machine()}, {os.cpu_count()} cores, Linux "
             f"{platform.release()}, {datetime.date.today()}")
 
 
-def write_figures(page: str | pathlib.Path, text: str) -> None:
-    """Replaces what is between the two markers of a page and keeps the rest. A file without them is written whole."""
+def write_figures(page: str | pathlib.Path, text: str, command: str = "") -> None:
+    """Replaces what is between two markers of a page and keeps the rest. A file without markers is written whole.
+
+    On a page with the figures of several runs, each first marker names its command, such as "etcd --only client"."""
     page = pathlib.Path(page)
     old = page.read_text() if page.exists() else ""
-    head, begin, rest = old.partition(FIGURES_BEGIN)
+    named = f"{FIGURES_BEGIN} {command}. -->\n"
+    head, begin, rest = old.partition(named if named in old else f"{FIGURES_BEGIN}. -->\n")
+    if not begin and FIGURES_BEGIN in old:
+        raise SystemExit(f"{page} is unchanged, because its markers name other commands than this one")
     _, end, tail = rest.partition(FIGURES_END)
     page.write_text(f"{head}{begin}\n{text}\n{end}{tail}" if begin else text)
 
