@@ -5,7 +5,7 @@ dep_bench = declare_dependency(link_with: bench_h2client, dependencies: [dep_bas
 bench_fdatasync = executable('bench_fdatasync', 'fdatasync.c', build_by_default: false,
   dependencies: dep_bench, include_directories: '.')
 bench_etcd = [bench_fdatasync]
-foreach name : ['watch_load', 'fill', 'puts', 'bare_server', 'latency', 'kubernetes']
+foreach name : ['watch_load', 'fill', 'puts', 'bare_server', 'latency', 'kubernetes', 'pods']
   bench_etcd += executable('bench_' + name, name + '.c', build_by_default: false,
     dependencies: dep_bench, include_directories: '.')
 endforeach
