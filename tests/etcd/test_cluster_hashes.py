@@ -10,7 +10,7 @@ import pytest
 
 from harness.cluster import QUICK, Cluster, eventually
 from harness.mock_peer import mock_peer
-from harness.server import etcd_binary
+from harness.server import etcd_binary, metric
 from harness.v2 import V2
 from harness.wait import PATIENCE_S
 from test_cluster_mixed import PEERS
@@ -62,6 +62,23 @@ def test_a_member_with_other_data_is_named_by_an_alarm(how):
         assert ctl.lines("alarm", "list") == [f"memberID:{int(wrong_id, 16)} alarm:CORRUPT "]
         assert "corrupt cluster" in ctl.run("put", "a", "b").stderr
         assert "etcdctl member remove" in c.wait_leader().log
+
+
+@pytest.mark.slow
+def test_members_of_ours_compare_without_hashing_the_store():
+    with Cluster(3, args=(*QUICK, "--compact-hash-check-time=300ms", "--snapshot-count=5", "--snapshot-catchup-entries=1")) as c:
+        c.start()
+        for i in range(30):
+            c[0].api.Put(key=b"k%d" % (i % 4), value=b"%d" % i, timeout=PATIENCE_S)
+        rev = c[0].api.DeleteRange(key=b"k1").header.revision
+        c.ctl()("compaction", "--physical", str(rev))
+        eventually(lambda: "compared the data of all members" in c.wait_leader().log)
+        new = c.join()
+        eventually(lambda: new.log.count(SAME) == 3)
+        assert c.ctl()("alarm", "list") == ""
+        assert [metric(m, "etcd_mvcc_hash_rev_duration_seconds_count") for m in c.members] == [0] * 4
+        (answer,) = {(h.hash, h.compact_revision) for h in (m.api.HashKV(revision=rev) for m in c.members)}
+        assert answer[1] == rev
 
 
 @pytest.mark.slow
@@ -127,6 +144,10 @@ def test_members_of_upstream_compare_with_ours(version):
                 ctl("move-leader", c.id_of(m))
             compared(m, text)
             assert c.ctl()("alarm", "list") == ""
+        if version >= "3.5":  # These keep a hash of each compaction, and so must we.
+            c.ctl(c[0])("compaction", "--physical", "5")
+            eventually(lambda: [m.api.HashKV(revision=5).compact_revision for m in c[:2]] == [4, 4])
+            assert c[0].api.HashKV(revision=5).hash == c[1].api.HashKV(revision=5).hash
         c[0].restart()
         eventually(lambda: c[0].fresh_log().count(SAME) == 2)
 

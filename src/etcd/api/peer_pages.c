@@ -310,9 +310,9 @@ static void on_hashes(void *ctx, int code, const struct mvcc_hash *hash, const s
                                  : NULL;
     cleanup_free char *text =
         xasprintf("{\"header\":{\"revision\":%" PRId64 "},\"hash\":%" PRIu32
-                  ",\"compact_revision\":%" PRId64 ",\"hash_revision\":%" PRId64 "%s}",
+                  ",\"compact_revision\":%" PRId64 ",\"hash_revision\":%" PRId64 "%s%s}",
                   mvcc_revision(server_mvcc(copy.server)), hash->hash, hash->compact_rev, hash->rev,
-                  more ? more : "");
+                  more ? more : "", hash->is_sum ? ",\"stead_sum\":true" : "");
     answer(copy.server, copy.x, 200, "application/json", slice_str(text));
 }
 
@@ -341,7 +341,8 @@ static void page_hash(struct server *s, struct http_exchange *x, struct slice su
     } else {
         struct waiting *w = wait_for(s, x);
         int64_t rev = json_get_i64(q, "revision", 0);
-        w->hashing = json_get(q, "stead_v2") ? server_hash_with_v2(s, rev, on_hashes, w)
+        bool as_sum = json_get_bool(q, "stead_sum", false);
+        w->hashing = json_get(q, "stead_v2") ? server_hash_with_v2(s, rev, as_sum, on_hashes, w)
                                              : server_hash(s, rev, on_hash, w);
     }
     arena_deinit(&a);
@@ -388,7 +389,7 @@ static void page_version(struct server *s, struct http_exchange *x, struct slice
     struct version own = server_version(s);
     cleanup_free char *text =
         xasprintf("{\"etcdserver\":\"%u.%u.0\",\"etcdcluster\":\"%s\",\"stead\":\"%s\",\"v2\":true,"
-                  "\"newest\":\"%u.%u\",\"v2_index\":%" PRId64 "}",
+                  "\"sums\":true,\"newest\":\"%u.%u\",\"v2_index\":%" PRId64 "}",
                   own.major, own.minor, version ? version : "3.0.0", STEAD_VERSION,
                   VERSION_NEWEST.major, VERSION_NEWEST.minor, (int64_t)server_v2_used_index(s));
 

@@ -1,8 +1,18 @@
 #include "etcd/server/hash_vote.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "wire/json/json.h"
 
 #define DECODED_MAX (64u * 1024) /* bytes: an answer is a few numbers */
+
+struct slice hash_request_write(int64_t rev, bool as_sum, char out[HASH_REQUEST_CHARS])
+{
+    snprintf(out, HASH_REQUEST_CHARS, "{\"revision\":%" PRId64 ",\"stead_v2\":true%s}", rev,
+             as_sum ? ",\"stead_sum\":true" : "");
+    return slice_str(out);
+}
 
 void hash_answer_read(int status, struct slice body, struct hash_answer *io)
 {
@@ -14,6 +24,7 @@ void hash_answer_read(int status, struct slice body, struct hash_answer *io)
     if (io->known) {
         io->revision = json_get_i64(json_get(v, "header"), "revision", 0);
         io->hash = (uint32_t)json_get_i64(v, "hash", 0);
+        io->is_sum = json_get_bool(v, "stead_sum", false);
         io->compact_rev = json_get_i64(v, "compact_revision", 0);
     }
     const struct json *v2 = io->known ? json_get(v, "stead_v2") : NULL;
@@ -26,7 +37,8 @@ void hash_answer_read(int status, struct slice body, struct hash_answer *io)
 
 static bool comparable(const struct hash_answer *all, size_t i)
 {
-    return all[i].known && all[i].compact_rev == all[0].compact_rev;
+    return all[i].known && all[i].compact_rev == all[0].compact_rev &&
+           all[i].is_sum == all[0].is_sum;
 }
 
 static size_t like(const struct hash_answer *all, size_t n, size_t i)

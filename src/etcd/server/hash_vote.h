@@ -13,12 +13,16 @@ struct hash_answer {
     uint64_t id;
     bool known; /* it has said something */
     uint32_t hash;
+    bool is_sum;         /* See struct mvcc_hash. */
     int64_t compact_rev; /* it stands for what this compaction has left */
     int64_t revision;    /* the member's newest */
     struct v2_hash v2;   /* zero from upstream's members and release 0.2 */
     void *round;         /* the asker's */
 };
 
+/* Returns the body of a request to the hash page, which lies in out. */
+#define HASH_REQUEST_CHARS 80
+struct slice hash_request_write(int64_t rev, bool as_sum, char out[HASH_REQUEST_CHARS]);
 /* Fills in what a response of the hash page says; known is false for any other response. */
 void hash_answer_read(int status, struct slice body, struct hash_answer *io);
 

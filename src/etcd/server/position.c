@@ -13,9 +13,10 @@ void position_write(const struct position *p, struct buf *out)
     buf_printf(out,
                "{\"applied\":%" PRId64 ",\"revision\":%" PRId64 ",\"compact_revision\":%" PRId64
                ",\"last\":%" PRId64 ",\"leader\":%" PRId64 ",\"entry_index\":%" PRId64
-               ",\"entry_term\":%" PRId64 "}",
+               ",\"entry_term\":%" PRId64 ",\"sums\":%s}",
                (int64_t)p->applied, p->revision, p->compact_revision, (int64_t)p->last,
-               (int64_t)p->leader, (int64_t)p->entry_index, (int64_t)p->entry_term);
+               (int64_t)p->leader, (int64_t)p->entry_index, (int64_t)p->entry_term,
+               p->has_sums ? "true" : "false");
 }
 
 int position_read(struct slice json, struct position *ret)
@@ -33,7 +34,8 @@ int position_read(struct slice json, struct position *ret)
                                  .last = (uint64_t)json_get_i64(v, "last", 0),
                                  .leader = (uint64_t)json_get_i64(v, "leader", 0),
                                  .entry_index = (uint64_t)json_get_i64(v, "entry_index", 0),
-                                 .entry_term = (uint64_t)json_get_i64(v, "entry_term", 0)};
+                                 .entry_term = (uint64_t)json_get_i64(v, "entry_term", 0),
+                                 .has_sums = json_get_bool(v, "sums", false)};
     arena_deinit(&a);
     return good ? 0 : ERR_MALFORMED;
 }

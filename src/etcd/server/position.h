@@ -17,9 +17,10 @@ struct position {
     uint64_t leader; /* 0: none */
     /* The term of one applied entry, which the asking member chooses; 0: the log lacks it. */
     uint64_t entry_index, entry_term;
+    bool has_sums; /* Its hash page can give the sum of mvcc_sum.h. */
 };
 
-#define POSITION_JSON_MAX 256 /* bytes: seven numbers and their names */
+#define POSITION_JSON_MAX 320 /* bytes: eight values and their names */
 void position_write(const struct position *p, struct buf *out);
 /* 0, or ERR_MALFORMED: the text is not what position_write makes. */
 int position_read(struct slice json, struct position *ret);

@@ -2,8 +2,9 @@
  * long. The pauses get shorter when writers are about as fast, and all but end when a new
  * compaction overtakes the one under way: the file would otherwise grow for ever.
  *
- * Before anything goes a view is taken, of which another thread makes the hash that members compare
- * for the revision at which a compaction ended. */
+ * Members of upstream and of release 0.3 compare a hash for the revision at which a compaction
+ * ended. If there is such a member, a view is taken before anything goes, of which another thread
+ * makes that hash. */
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
@@ -73,6 +74,8 @@ static bool hash_first(struct server *s)
     struct mvcc_hash due;
     MDB_txn *view;
 
+    if (server_compares_sums(s))
+        mvcc_hash_forget(s->mvcc);
     if (!mvcc_hash_due(s->mvcc, &due))
         return true;
     if (!s->compaction.hashing && !server_shows_all(s))

@@ -1,14 +1,15 @@
-/* The leader compares its data with the other members': at the revisions where compactions ended,
- * for which all keep a hash, and on request at the newest one. Who differs is told by the CORRUPT
+/* The leader compares its data with the other members', after compactions and on request. Members
+ * of this release compare their sums at a recent revision. With others it takes hashes: those that
+ * all keep of their compactions, or that of the newest revision. Who differs is told by the CORRUPT
  * alarm, which stops writes on all members. The v2 API's tree is compared as it is at that time. */
 #include "etcd/server/server_internal.h"
-
-#include <inttypes.h>
 
 #include "base/log.h"
 #include "etcd/server/server_hash.h"
 
 #define ASK_MS 30000 /* a member may have to read all its data for an answer */
+/* Sums are compared at a revision of at least this age, which busy followers have reached too. */
+#define LAG_NS NS_PER_S
 
 static void ask_others(struct hash_round *r);
 
@@ -70,7 +71,7 @@ static void judge(struct read_wait *w, int code)
     if (code < 0 || s->stopping || !server_leads(s))
         return;
     /* Compacted just there meanwhile: some may have answered with a hash that is twofold. */
-    if (!r->compaction && r->hash.compact_rev < r->hash.rev &&
+    if (!r->compaction && !r->hash.is_sum && r->hash.compact_rev < r->hash.rev &&
         mvcc_compact_revision(s->mvcc) >= r->hash.rev)
         return;
     size_t n = hash_vote(r->answers, r->n, mvcc_revision(s->mvcc), wrong, &complete);
@@ -85,6 +86,8 @@ static void judge(struct read_wait *w, int code)
                  LOG_U64("different", n));
     if (r->compaction && complete)
         s->comparison.compacted_rev = MAX(s->comparison.compacted_rev, r->hash.rev);
+    if (r->hash.is_sum && complete)
+        s->comparison.compacted_rev = r->hash.compact_rev;
 }
 
 /* What others hold may be newer than what we knew when we asked: a read tells what is committed. */
@@ -112,24 +115,24 @@ static void on_answer(void *ctx, int status, struct slice body)
 static void ask_others(struct hash_round *r)
 {
     struct server *s = container_of(r, struct server, comparison.round);
-    char body[64];
+    char text[HASH_REQUEST_CHARS];
+    const struct slice body = hash_request_write(r->hash.rev, r->hash.is_sum, text);
 
     r->running = true;
     r->n = r->answered = 1;
     r->answers[0] = (struct hash_answer){.id = s->member_id,
                                          .known = true,
                                          .hash = r->hash.hash,
+                                         .is_sum = r->hash.is_sum,
                                          .compact_rev = r->hash.compact_rev,
                                          .v2 = r->answers[0].v2};
-    snprintf(body, sizeof body, "{\"revision\":%" PRId64 ",\"stead_v2\":true}", r->hash.rev);
     for (size_t i = 0; i < s->cluster.n; i++) {
         uint64_t id = s->cluster.members[i].id;
         if (id == s->member_id || r->n == ARRAY_LEN(r->answers))
             continue;
         struct hash_answer *answer = &r->answers[r->n++];
         *answer = (struct hash_answer){.id = id, .round = r};
-        if (!s->network->ask(s->peers, id, "GET", HASH_PATH, slice_str(body), ASK_MS, on_answer,
-                             answer))
+        if (!s->network->ask(s->peers, id, "GET", HASH_PATH, body, ASK_MS, on_answer, answer))
             r->answered++;
     }
     if (r->answered == r->n)
@@ -159,21 +162,36 @@ static bool due(uint64_t *io_at_ns, uint64_t interval_ns, uint64_t now_ns)
     return !first;
 }
 
-void server_compare_maybe(struct server *s, uint64_t now_ns)
+static void begin_round(struct server *s, int64_t rev, bool of_compaction)
 {
     struct hash_round *r = &s->comparison.round;
 
-    if (r->running || !server_leads(s) || s->cluster.n < 2 ||
+    r->compaction = of_compaction;
+    r->running = true;
+    server_hash_with_v2(s, rev, server_compares_sums(s), on_ours, r);
+}
+
+void server_compare_maybe(struct server *s, uint64_t now_ns)
+{
+    struct comparison *c = &s->comparison;
+
+    if (due(&c->note_at_ns, LAG_NS, now_ns)) {
+        c->noted_revs[0] = c->noted_revs[1];
+        c->noted_revs[1] = mvcc_revision(s->mvcc);
+    }
+    if (c->round.running || !server_leads(s) || s->cluster.n < 2 ||
         alarm_stands(&s->alarms, ETCDSERVERPB__ALARM_TYPE__CORRUPT))
         return;
-    if (due(&s->comparison.at_ns, s->conf->corrupt_check_ns, now_ns)) {
-        r->compaction = false;
-        r->running = true;
-        server_hash_with_v2(s, 0, on_ours, r);
-    } else if (due(&s->comparison.compacted_at_ns,
-                   s->conf->compact_check ? s->conf->compact_check_ns : 0, now_ns) &&
-               next_compaction(r, INT64_MAX)) {
-        r->compaction = r->running = true;
-        server_hash_with_v2(s, r->hash.rev, on_ours, r);
+    const bool sums = server_compares_sums(s);
+    const int64_t compacted = mvcc_compact_revision(s->mvcc);
+    const int64_t rev = sums && c->noted_revs[0] ? MAX(c->noted_revs[0], compacted) : 0;
+    if (due(&c->at_ns, s->conf->corrupt_check_ns, now_ns)) {
+        begin_round(s, rev, false);
+    } else if (due(&c->compacted_at_ns, s->conf->compact_check ? s->conf->compact_check_ns : 0,
+                   now_ns)) {
+        if (sums && compacted > c->compacted_rev)
+            begin_round(s, rev, false);
+        else if (!sums && next_compaction(&c->round, INT64_MAX))
+            begin_round(s, c->round.hash.rev, true);
     }
 }

@@ -3,6 +3,7 @@
 #include "etcd/server/server_hash.h"
 
 #include "etcd/server/server_internal.h"
+#include "etcd/store/mvcc_sum.h"
 #include "etcd/store/mvcc_view.h"
 
 struct hash_ask {
@@ -13,6 +14,7 @@ struct hash_ask {
     int code;
     uint64_t took_ns; /* to hash the keys */
     struct mvcc_hash hash;
+    uint64_t correction; /* See mvcc_sum_at. */
     struct v2_hash v2;
     hash_done *done; /* One of the two is set, or neither after a cancel. */
     hashes_done *done_with_v2;
@@ -39,6 +41,8 @@ static int ask_run(void *arg)
         hash_v2(a);
     if (!a->view || !a->reads_keys)
         return a->code;
+    if (h->is_sum)
+        return mvcc_sum_at(a->server->db, a->view, h, &a->correction);
     uint64_t began_ns = server_now_ns(a->server);
     int r = mvcc_hash_kv(a->server->db, a->view, h->rev, &h->hash, &h->compact_rev, &h->rev);
     a->took_ns = server_now_ns(a->server) - began_ns;
@@ -49,9 +53,13 @@ static void ask_after(void *arg, int result)
 {
     struct hash_ask *a = arg;
 
+    /* While another thread has the store, the correction is left to the next comparison. */
+    if (result > 0 && !a->server->large.aside && !a->server->stopping)
+        mvcc_sum_correct(a->server->mvcc, a->correction);
+    result = MIN(result, 0);
     if (a->view)
         server_view_end(a->server, a->view);
-    if (a->reads_keys && result == 0)
+    if (a->reads_keys && !a->hash.is_sum && result == 0)
         histogram_observe_ns(&a->server->metrics.hash_kv, a->took_ns);
     if (a->done)
         a->done(a->ctx, result, &a->hash);
@@ -84,7 +92,8 @@ static struct hash_ask *start(struct server *s, int64_t rev, struct hash_ask wis
     else if (rev > 0 && rev < mvcc_compact_revision(s->mvcc))
         a->code = ERR_COMPACTED;
     else
-        a->reads_keys = !mvcc_hash_kept(s->mvcc, rev, &a->hash);
+        a->reads_keys =
+            a->hash.is_sum || server_compares_sums(s) || !mvcc_hash_kept(s->mvcc, rev, &a->hash);
     if (a->reads_keys || a->reads_v2)
         server_when_committed(s, &a->wait);
     else
@@ -97,9 +106,12 @@ struct hash_ask *server_hash(struct server *s, int64_t rev, hash_done *done, voi
     return start(s, rev, (struct hash_ask){.done = done, .ctx = ctx});
 }
 
-struct hash_ask *server_hash_with_v2(struct server *s, int64_t rev, hashes_done *done, void *ctx)
+struct hash_ask *server_hash_with_v2(struct server *s, int64_t rev, bool as_sum, hashes_done *done,
+                                     void *ctx)
 {
-    return start(s, rev, (struct hash_ask){.reads_v2 = true, .done_with_v2 = done, .ctx = ctx});
+    return start(s, rev,
+                 (struct hash_ask){
+                     .reads_v2 = true, .hash.is_sum = as_sum, .done_with_v2 = done, .ctx = ctx});
 }
 
 void server_hash_cancel(struct hash_ask *a)

@@ -11,7 +11,9 @@
  * made. Both pointers are valid during the call. */
 typedef void hashes_done(void *ctx, int code, const struct mvcc_hash *hash,
                          const struct v2_hash *v2);
-/* As server_hash, and also hashes the v2 API's tree as it is now. server_hash_cancel ends it. */
-struct hash_ask *server_hash_with_v2(struct server *s, int64_t rev, hashes_done *done, void *ctx);
+/* As server_hash, and also hashes the v2 API's tree as it is now. With as_sum, it gives the sum of
+ * mvcc_sum.h in the place of HashKV. server_hash_cancel ends it. */
+struct hash_ask *server_hash_with_v2(struct server *s, int64_t rev, bool as_sum, hashes_done *done,
+                                     void *ctx);
 
 #endif

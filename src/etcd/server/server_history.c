@@ -4,6 +4,7 @@
  *
  *     its position -> its hash and ours, at the newest revision that both have -> the result
  *
+ * Members of this release compare sums in the place of hashes, which reads next to nothing.
  * Upstream's members and release 0.2 have no position page; their hash of the newest revision tells
  * how far they are. Rounds are repeated, ever more rarely, until one confirms all that we held when
  * we connected. No raft message passes between members that differ, and a member that differs from
@@ -34,7 +35,8 @@
 static struct position own_position(const struct server *s, uint64_t entry_index)
 {
     struct position p = {.revision = mvcc_revision(s->mvcc),
-                         .compact_revision = mvcc_compact_revision(s->mvcc)};
+                         .compact_revision = mvcc_compact_revision(s->mvcc),
+                         .has_sums = true};
     struct raft_status st;
     uint64_t term;
 
@@ -209,8 +211,9 @@ static void compare_hashes(struct history_check *c)
     if (c->question || c->hashing || c->server->stopping)
         return;
     enum v2_comparison v2 = v2_hash_compare(&c->ours_v2, &c->answer.v2);
-    bool comparable =
-        c->ours.rev && c->answer.known && c->answer.compact_rev == c->ours.compact_rev;
+    bool comparable = c->ours.rev && c->answer.known &&
+                      c->answer.compact_rev == c->ours.compact_rev &&
+                      c->answer.is_sum == c->ours.is_sum;
     bool v2_again = v2 == V2_HASHES_APART && (c->differences || c->pause_ns < V2_PAUSE_MAX_NS);
     if (comparable && c->answer.hash != c->ours.hash)
         end_different(c, "their hashes of one revision differ");
@@ -241,18 +244,14 @@ static void on_their_hash(void *ctx, int status, struct slice body)
     compare_hashes(c);
 }
 
-static void ask(struct history_check *c, const char *path, const char *field, int64_t value,
+static void ask(struct history_check *c, const char *path, struct slice body,
                 void (*done)(void *ctx, int status, struct slice body))
 {
     struct server *s = c->server;
-    bool for_hash = strcmp(path, HASH_PATH) == 0;
-    bool slow = for_hash && server_store_bytes(s) > SMALL_STORE_BYTES;
-    char body[64];
+    bool slow = strcmp(path, HASH_PATH) == 0 && server_store_bytes(s) > SMALL_STORE_BYTES;
 
-    snprintf(body, sizeof body, "{\"%s\":%" PRId64 "%s}", field, value,
-             for_hash ? ",\"stead_v2\":true" : "");
-    c->question = s->network->ask(s->peers, c->id, "GET", path, slice_str(body),
-                                  slow ? ASK_LONG_MS : ASK_MS, done, c);
+    c->question =
+        s->network->ask(s->peers, c->id, "GET", path, body, slow ? ASK_LONG_MS : ASK_MS, done, c);
     if (!c->question)
         done(c, ERR_UNAVAILABLE, SLICE_EMPTY);
 }
@@ -261,13 +260,14 @@ static void ask_hashes(struct history_check *c)
 {
     struct server *s = c->server;
     int64_t rev = MIN(mvcc_revision(s->mvcc), c->theirs.revision);
+    char body[HASH_REQUEST_CHARS];
 
     if (s->stopping || c->theirs.compact_revision != mvcc_compact_revision(s->mvcc)) {
         end_without_evidence(c);
         return;
     }
-    c->hashing = server_hash_with_v2(s, rev, on_our_hash, c);
-    ask(c, HASH_PATH, "revision", rev, on_their_hash);
+    c->hashing = server_hash_with_v2(s, rev, c->theirs.has_sums, on_our_hash, c);
+    ask(c, HASH_PATH, hash_request_write(rev, c->theirs.has_sums, body), on_their_hash);
 }
 
 static void on_newest_hash(void *ctx, int status, struct slice body)
@@ -316,11 +316,19 @@ static void on_position(void *ctx, int status, struct slice body)
         server_store_bytes(s) > SMALL_STORE_BYTES)
         c->state = HISTORY_OPEN;
     if (!c->has_position)
-        ask(c, HASH_PATH, "revision", 0, on_newest_hash);
+        ask(c, HASH_PATH, SLICE_LIT("{\"revision\":0}"), on_newest_hash);
     else if (c->state != HISTORY_SAME || is_leaderless(s))
         ask_hashes(c);
     else
         end_deferred(c);
+}
+
+static void ask_position(struct history_check *c)
+{
+    char body[64];
+
+    snprintf(body, sizeof body, "{\"entry_index\":%" PRId64 "}", (int64_t)c->target.applied);
+    ask(c, POSITION_PATH, slice_str(body), on_position);
 }
 
 /* --- time --- */
@@ -361,7 +369,7 @@ static void step(struct history_check *c, uint64_t now_ns)
         !waits)
         c->state = HISTORY_OPEN;
     if (c->connected_ns && !running && now_ns >= c->next_round_ns)
-        ask(c, POSITION_PATH, "entry_index", (int64_t)c->target.applied, on_position);
+        ask_position(c);
 }
 
 void server_history_heard(struct server *s, uint64_t id)

@@ -271,6 +271,7 @@ struct versions {
     uint64_t ask_at_ns;
     struct version oldest_other; /* Among upstream's members; 0.0 if none is known. */
     bool all_ours;               /* Each member said so when last asked, and none has come since. */
+    bool lack_sums; /* A member is known to be upstream's, or ours up to release 0.3. */
 };
 
 /* server_compare.c */
@@ -278,6 +279,8 @@ struct comparison {
     struct hash_round round;
     int64_t compacted_rev; /* All members have compared the hashes of compactions up to here. */
     uint64_t at_ns, compacted_at_ns;
+    int64_t noted_revs[2]; /* Ours at the last two times of noting, the older first. */
+    uint64_t note_at_ns;
 };
 
 /* server_members.c: the leader waits for another member to take over. */
@@ -495,6 +498,8 @@ int server_timeout_code(const struct server *s, uint64_t began_ns);
 void server_forget_versions(struct server *s); /* the members have changed */
 /* Whether all members are known to be ours, and to know all that this release puts in the log. */
 bool server_among_equals(const struct server *s);
+/* Whether members compare the sums of mvcc_sum.h, so that compactions need no hash. */
+bool server_compares_sums(const struct server *s);
 /* Whether a member of etcd 3.4 is in the cluster, or one that has not said what it is may be. */
 bool server_may_have_3_4(const struct server *s);
 /* False until the members of a new cluster have been asked once what they are. */

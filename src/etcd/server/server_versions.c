@@ -21,6 +21,7 @@ struct version_round {
         struct version newest; /* that a member of this make knows */
         bool ours;             /* of this make */
         bool has_v2;           /* it applies writes of the v2 API */
+        bool has_sums;
     } answers[RAFT_MEMBERS_MAX];
 };
 
@@ -33,6 +34,13 @@ bool server_may_go_down(const struct server *s, struct version to)
 bool server_among_equals(const struct server *s)
 {
     return s->cluster.n == 1 || (s->v2.only_ours && !s->v2.lacking);
+}
+
+/* A member that has never answered counts as ours. If it is not, it finds no hash of a compaction
+ * here, as after a restart. */
+bool server_compares_sums(const struct server *s)
+{
+    return s->cluster.n == 1 || !s->versions.lack_sums;
 }
 
 bool server_may_have_3_4(const struct server *s)
@@ -120,16 +128,18 @@ static struct version oldest_of_others(const struct version_round *round)
 }
 
 /* Who has not answered is taken to be what he was. */
-static void note_v2(struct server *s, const struct version_round *round)
+static void note_features(struct server *s, const struct version_round *round)
 {
-    bool lacking = false, theirs = false, all = true;
+    bool lacking = false, lack_sums = false, theirs = false, all = true;
 
     for (const struct version_answer *a = round->answers; a < round->answers + round->n; a++) {
         bool answered = a->ours || a->version.major;
         lacking |= answered && !a->has_v2;
+        lack_sums |= answered && !a->has_sums;
         theirs |= answered && !a->ours;
         all &= answered;
     }
+    s->versions.lack_sums = lack_sums || (s->versions.lack_sums && !all);
     s->v2.lacking = lacking || (s->v2.lacking && !all);
     s->v2.only_ours = !theirs && (s->v2.only_ours || all);
     s->v2.asked = true;
@@ -155,7 +165,7 @@ static void end_round(struct version_round *round)
         free(round);
         return;
     }
-    note_v2(s, round);
+    note_features(s, round);
     s->versions.oldest_other = oldest_of_others(round);
     s->versions.all_ours = true;
     for (size_t i = 0; i < round->n; i++)
@@ -178,6 +188,7 @@ static void on_answer(void *ctx, int status, struct slice body)
     if (status == 200 && json_parse(&a, body, &v, NULL) == 0) {
         (void)version_parse(json_get_str(v, "etcdserver"), &answer->version);
         answer->ours = json_get(v, "stead") != NULL;
+        answer->has_sums = json_get_bool(v, "sums", false);
         if (!version_parse(json_get_str(v, "newest"), &answer->newest))
             answer->newest = VERSION_NEWEST_UNREPORTED;
         answer->has_v2 = answer->ours ? json_get_bool(v, "v2", false)
@@ -218,7 +229,7 @@ void server_ask_versions(struct server *s, uint64_t now_ns)
         uint64_t id = s->cluster.members[i].id;
         answer->round = round;
         answer->newest = VERSION_NEWEST;
-        answer->ours = answer->has_v2 = id == s->member_id;
+        answer->ours = answer->has_v2 = answer->has_sums = id == s->member_id;
         if (id == s->member_id || !s->network->ask(s->peers, id, "GET", "/version", SLICE_EMPTY,
                                                    ASK_MS, on_answer, answer))
             round->answered++;

@@ -1,5 +1,7 @@
 #include "etcd/store/history.h"
 
+#include "base/crc32c.h"
+
 /* Payload:
  *   0 flags 1, 1 key length 4, 5 create 8, 13 version 8
  *   then with FLAG_LEASE: lease 8
@@ -54,13 +56,43 @@ static int encode(struct buf *scratch, const struct history_record *rec, uint8_t
     return 0;
 }
 
+static uint64_t content(const struct history_record *rec, uint32_t stored_crc)
+{
+    uint64_t x = stored_crc;
+
+    if (rec->prev.main) {
+        struct history_record bare = *rec;
+        uint8_t key[REV_BYTES], head[HEAD_BYTES_MAX];
+        bare.prev = REV_NONE;
+        rev_encode(rec->rev, key);
+        const size_t n = encode_head(&bare, head) - TABLE_HEAD;
+        const uint32_t crc = table_crc(slice_of(key, sizeof key), slice_of(head + TABLE_HEAD, n));
+        x = crc32c(crc32c(crc, rec->key.p, rec->key.n), rec->value.p, rec->value.n);
+    }
+    /* A CRC is linear, so equal changes of two records could cancel out without this mixing. */
+    x *= UINT64_C(0xbf58476d1ce4e5b9);
+    return (x ^ x >> 27) * UINT64_C(0x94d049bb133111eb);
+}
+
+uint64_t history_content(const struct history_record *rec)
+{
+    return content(rec, rec->crc);
+}
+
+static int add_content(struct table_sum *sum, const struct buf *sealed,
+                       const struct history_record *rec)
+{
+    sum->content += content(rec, get_le32(sealed->p));
+    return 0;
+}
+
 int history_append(struct db *db, struct table_sum *sum, struct buf *scratch,
                    const struct history_record *rec)
 {
     uint8_t key[REV_BYTES];
 
     return encode(scratch, rec, key)
-               ?: table_append(db, sum, DB_HISTORY, slice_of(key, sizeof key), scratch);
+               ?: table_append(db, sum, DB_HISTORY, slice_of(key, sizeof key), scratch) ?: add_content(sum, scratch, rec);
 }
 
 int history_insert(struct db *db, struct table_sum *sum, struct buf *scratch,
@@ -69,7 +101,7 @@ int history_insert(struct db *db, struct table_sum *sum, struct buf *scratch,
     uint8_t key[REV_BYTES];
 
     return encode(scratch, rec, key)
-               ?: table_put(db, sum, DB_HISTORY, slice_of(key, sizeof key), scratch, NULL);
+               ?: table_put(db, sum, DB_HISTORY, slice_of(key, sizeof key), scratch, NULL) ?: add_content(sum, scratch, rec);
 }
 
 static bool decode_links(const uint8_t *p, struct history_record *ret)
@@ -151,6 +183,7 @@ int history_del(const struct table_reader *r, struct table_sum *sum, struct rev 
     if (rc < 0)
         return rc;
     rev_encode(rev, raw);
+    sum->content -= history_content(&rec);
     return table_del(r->db, sum, DB_HISTORY, slice_of(raw, sizeof raw), rec.crc);
 }
 

@@ -45,6 +45,10 @@ struct history_record {
     uint32_t crc; /* of the stored record; out only */
 };
 
+/* Returns a checksum of a record that was read. It leaves out the links, in which members with
+ * equal data may differ. */
+uint64_t history_content(const struct history_record *rec);
+
 /* Appends; rec->rev must be above all others. scratch is used and left in any state. */
 int history_append(struct db *db, struct table_sum *sum, struct buf *scratch,
                    const struct history_record *rec);

@@ -101,7 +101,7 @@ int mvcc_open(struct db *db, struct mvcc **ret, struct err *e)
     int rc = mvcc_state_read(&r, &m->s);
     bool fresh = rc == ERR_KEY_NOT_FOUND;
     if (rc == 0 || fresh)
-        rc = mvcc_compare_counts(&r, &m->s, !fresh);
+        rc = mvcc_compare_counts(&r, &m->s, !fresh) ?: mvcc_sum_read(&r, &m->s);
     if (rc == 0)
         rc = settle_tables(m, &r, e);
     if (rc == 0)
@@ -261,7 +261,7 @@ int mvcc_flush(struct mvcc *m)
     struct table_reader r = mvcc_reader(m);
     rc = journal_flush(&m->journal, &r, &m->s.journal, &m->memtable);
     if (rc == 0)
-        rc = mvcc_state_write(m);
+        rc = mvcc_sum_write(m) ?: mvcc_state_write(m);
     if (rc == 0)
         rc = blocks_stamp(&m->blocks, &r, &m->s.sums[DB_INDEX]);
     if (rc == 0)

@@ -278,6 +278,7 @@ struct mvcc_hash {
     int64_t compact_rev; /* before it; -1: none */
     uint32_t hash;
     bool twofold; /* of a compaction that left no key: before it, the same data give another hash */
+    bool is_sum;  /* It is that of mvcc_sum.h, and not HashKV. */
 };
 /* Not after a compaction that has overtaken an unfinished one: upstream has none then either. */
 bool mvcc_hash_due(const struct mvcc *m, struct mvcc_hash *ret);

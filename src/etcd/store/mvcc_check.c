@@ -171,14 +171,17 @@ static int check_history(struct check *c)
     for (rc = history_iter_seek(&it, REV_NONE, &rec); rc > 0; rc = history_iter_next(&it, &rec)) {
         found.count++;
         found.sum += rec.crc;
+        found.content += history_content(&rec);
         rc = check_record(c, &rec);
         if (rc < 0)
             return rc;
     }
     if (rc == 0)
-        rc = compare_sum(c, DB_HISTORY, found);
+        rc = compare_sum(c, DB_HISTORY, found) ?: mvcc_sum_read(&c->r, &c->s);
     if (rc < 0)
         return rc;
+    if (c->s.content_valid && found.content != c->s.sums[DB_HISTORY].content)
+        return err_set(c->r.e, ERR_DATA_DAMAGED, "table history: the sum of contents is wrong");
     if (c->heads + c->linked != found.count)
         return err_set(c->r.e, ERR_DATA_DAMAGED,
                        "table history: %llu records, but only %llu can be reached from the index",

@@ -61,6 +61,7 @@ struct mvcc_state {
     uint64_t applied_index, applied_term;
     uint64_t keys;                    /* live, or covered by the range tombstone */
     struct table_sum sums[DB_TABLES]; /* of meta: the named values, not the state itself */
+    bool content_valid;               /* The history's sum of contents is right (mvcc_sum.c). */
     struct table_sum journal;
     struct range_tombstone tombstone;
 };
@@ -150,6 +151,10 @@ int mvcc_state_read(const struct table_reader *r, struct mvcc_state *ret);
 int mvcc_whole_state_read(const struct table_reader *r, struct mvcc_state *ret);
 /* Writes m->s into the current transaction. Returns 0 or a failure of the store. */
 int mvcc_state_write(struct mvcc *m);
+/* These add the sum of contents to a state that was read, and write it. Each returns 0 or a failure
+ * of the store. */
+int mvcc_sum_read(const struct table_reader *r, struct mvcc_state *io);
+int mvcc_sum_write(struct mvcc *m);
 /* As mvcc_meta_get, mvcc_meta_each and mvcc_lease_each, through any transaction. */
 int mvcc_meta_read(const struct table_reader *r, const char *name, struct arena *a,
                    struct slice *ret);

@@ -45,6 +45,7 @@ static inline int table_spend(const struct table_reader *r, uint64_t steps)
 struct table_sum {
     uint64_t count;
     uint64_t sum;
+    uint64_t content; /* Only the history has this one, the sum of history_content. */
 };
 
 /* The checksum of a record with this key and payload. */

@@ -1,5 +1,6 @@
 /* HashKV where a compaction ended, and after a raised revision: as etcd 3.5.16 answers. */
 #include "etcd/store/mvcc_internal.h"
+#include "etcd/store/mvcc_sum.h"
 #include "etcd/store/store_fixture.h"
 
 /* Compacts as the server does, and takes the hash of it. */
@@ -116,6 +117,93 @@ static void a_raised_revision_counts(void **state)
     }
 }
 
+/* Returns as mvcc_sum_at. */
+static int sum_with_correction(struct store *s, struct mvcc_hash *io, uint64_t *ret_correction)
+{
+    MDB_txn *view;
+
+    store_checkpoint(s);
+    assert_int_equal(db_view_begin(s->db, &view), 0);
+    const int r = mvcc_sum_at(s->db, view, io, ret_correction);
+    db_view_end(s->db, view);
+    return r;
+}
+
+static uint32_t sum_at(struct store *s, int64_t rev)
+{
+    struct mvcc_hash h = {.rev = rev};
+
+    assert_int_equal(sum_with_correction(s, &h, &(uint64_t){0}), 0);
+    return h.hash;
+}
+
+/* The slow store links a new version to a tombstone that the quick one has removed. */
+static void a_sum_depends_neither_on_links_nor_on_progress(void **state)
+{
+    for (int64_t compacted = 4; compacted <= 11; compacted++) {
+        struct store quick, slow;
+        store_new(&quick);
+        store_new(&slow);
+        live(&quick, "aAbacBaaCA");
+        live(&slow, "aAbacBaaCA");
+        store_compact_all(&quick, compacted);
+        assert_int_equal(mvcc_compact(slow.m, compacted - 1), 0);
+        assert_true(mvcc_compact_step(slow.m, 3) >= 0);
+        assert_int_equal(mvcc_compact(slow.m, compacted), 0);
+        live(&quick, "abc");
+        live(&slow, "abcAb");
+        const uint32_t want = sum_at(&quick, 0);
+        do
+            assert_int_equal(sum_at(&slow, 14), want);
+        while (mvcc_compact_step(slow.m, 1) > 0);
+        store_reopen(&slow);
+        assert_int_equal(sum_at(&slow, 14), want);
+        store_free(&quick);
+        store_free(&slow);
+    }
+}
+
+static void a_sum_tells_histories_apart(void **state)
+{
+    static const char *const lives[] = {"aba", "abb", "baa", "abA", "abB", "abA!", "abB!"};
+    uint32_t sums[ARRAY_LEN(lives)];
+
+    for (size_t i = 0; i < ARRAY_LEN(lives); i++) {
+        struct store s;
+        store_new(&s);
+        live(&s, lives[i]);
+        sums[i] = sum_at(&s, 0);
+        for (size_t k = 0; k < i; k++)
+            assert_int_not_equal(sums[i], sums[k]);
+        live(&s, "abABabab");
+        assert_int_equal(sum_at(&s, 4), sums[i]);
+        store_free(&s);
+    }
+}
+
+static void a_sum_that_an_earlier_release_left_behind_is_corrected(void **state)
+{
+    static const uint8_t of_empty_history[25] = {[24] = 1};
+    struct mvcc_hash h = {0};
+    uint64_t correction;
+    struct store s;
+
+    store_new(&s);
+    live(&s, "abaB<c");
+    const uint32_t want = sum_at(&s, 0);
+    assert_int_equal(mvcc_meta_put(s.m, "content", slice_of(of_empty_history, 25)), 0);
+    assert_int_equal(mvcc_state_write(s.m), 0);
+    s.m->dirty = false;
+    store_reopen(&s);
+    assert_int_equal(sum_with_correction(&s, &h, &correction), 1);
+    assert_int_equal(h.hash, want);
+    live(&s, "aCd");
+    mvcc_sum_correct(s.m, correction);
+    mvcc_sum_correct(s.m, correction);
+    assert_int_equal(sum_at(&s, h.rev), want);
+    store_free(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -123,6 +211,9 @@ int main(void)
         cmocka_unit_test(a_compaction_that_overtakes_another_has_no_hash),
         cmocka_unit_test(the_newest_hashes_are_kept),
         cmocka_unit_test(a_raised_revision_counts),
+        cmocka_unit_test(a_sum_depends_neither_on_links_nor_on_progress),
+        cmocka_unit_test(a_sum_tells_histories_apart),
+        cmocka_unit_test(a_sum_that_an_earlier_release_left_behind_is_corrected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
