@@ -16,14 +16,29 @@ static void proposal_answer(void *ctx, int code, const ProtobufCMessage *respons
         grpc_call_reply(c, response);
 }
 
+static void propose_again(struct page_wait *w)
+{
+    const struct api_retry *r = container_of(w, struct api_retry, wait);
+
+    api_propose(r->call, r->what, r->msg);
+}
+
 /* The call may be finished on return, so the pending proposal is noted by the server itself. */
 void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
                  const ProtobufCMessage *msg)
 {
     struct api_state *p = grpc_call_state(c);
+    /* Of these, msg is the call's own request, which lasts. */
+    const bool may_wait = what == STEADPB__RAFT_REQUEST__REQUEST_PUT ||
+                          what == STEADPB__RAFT_REQUEST__REQUEST_TXN ||
+                          what == STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE;
+
+    p->retry = (struct api_retry){{propose_again}, p->retry.tries + 1, c, .msg = msg, .what = what};
+    if (may_wait && p->retry.tries <= API_FETCHES_MAX &&
+        server_prefetch_write(grpc_call_app(c), what, msg, &p->retry.wait))
+        return;
     const struct auth_who who = access_who(c);
     int r = server_propose_as(grpc_call_app(c), &who, what, msg, proposal_answer, c, &p->pending);
-
     if (r < 0)
         grpc_call_fail(c, r);
 }
@@ -75,6 +90,7 @@ void api_cancel(struct grpc_call *c)
         server_proposal_abandon(take_ptr(&st->pending));
     if (take_ptr(&st->call))
         server_read_cancel(&st->read);
+    server_await_pages_cancel(&st->retry.wait);
     if (st->long_read)
         server_read_long_cancel(take_ptr(&st->long_read));
 }

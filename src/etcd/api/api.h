@@ -28,6 +28,25 @@ extern const struct grpc_method *const api_services[];
 
 /* --- calls that wait: for their proposal, or until this member is up to date --- */
 
+struct api_reading;
+/* Reads, answers by api_answer or api_answer_room and returns 0; or returns the store's failure.
+ * It may be run again, and in another thread, so it touches nothing but x and msg. */
+typedef int api_reader(struct api_reading *x, const ProtobufCMessage *msg);
+
+/* A request waits at most so often for uncached pages. That is enough for each level of the index
+ * and of the history. Then a read goes to another thread, and a write into the log. */
+#define API_FETCHES_MAX 10
+
+/* This holds the arguments of api_read_store or api_propose during such a wait. */
+struct api_retry {
+    struct page_wait wait;
+    unsigned tries;
+    struct grpc_call *call;
+    const ProtobufCMessage *request, *msg;
+    api_reader *reader;
+    Steadpb__RaftRequest__RequestCase what;
+};
+
 /* The state (state_size) of unary calls that propose one write and answer with its response, or
  * read once; both with api_cancel as on_cancel. */
 struct api_state {
@@ -38,6 +57,7 @@ struct api_state {
     struct grpc_call *call; /* while it waits for read */
     const ProtobufCMessage *msg;
     void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg);
+    struct api_retry retry;
 };
 /* Records the duration of a Range or a read-only Txn that began with api_read and fails before it
  * reads the store. Other calls are ignored, and msg may be NULL. */
@@ -68,15 +88,12 @@ struct api_reading {
     struct grpc_call *call; /* api_reading.c's own, like the next */
     struct long_call *beside;
 };
-/* Reads, answers by one of the two functions below and returns 0; or returns the store's failure.
- * It may be run again, and in another thread, so it touches nothing but x and msg. */
-typedef int api_reader(struct api_reading *x, const ProtobufCMessage *msg);
 void api_answer(struct api_reading *x, const ProtobufCMessage *response);
 /* Room for an answer of n bytes that the reader encodes itself; NULL: it cannot be sent. */
 uint8_t *api_answer_room(struct api_reading *x, size_t n);
 /* Ends a call, whose state begins with api_state, with what reader makes of msg: at once if that is
- * quick, else later from a snapshot. Then msg is copied, and the caller's right to `request`, which
- * the call keeps, is judged again as of that snapshot. */
+ * quick, else later. The call keeps both messages, and the caller's right to `request` is judged
+ * again after each wait. */
 void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
                     const ProtobufCMessage *msg, api_reader *reader);
 

@@ -1,5 +1,6 @@
 /* Reads of any size. Each is tried on the loop with a small allowance; one that needs more begins
- * anew in another thread, which also encodes its answer. */
+ * anew in another thread, which also encodes its answer. One that only lacks a few pages is tried
+ * again on the loop once they are fetched. */
 #include "etcd/api/api.h"
 
 #include "etcd/api/access.h"
@@ -152,6 +153,29 @@ static void read_beside(const struct api_reading *x, const ProtobufCMessage *req
 
 /* --- on the loop --- */
 
+static void read_again(struct page_wait *w)
+{
+    const struct api_retry *r = container_of(w, struct api_retry, wait);
+    const int code = access_check(r->call, r->request);
+
+    if (code < 0) {
+        api_note_unread(r->call, r->request, code);
+        grpc_call_fail(r->call, code);
+    } else {
+        api_read_store(r->call, r->request, r->msg, r->reader);
+    }
+}
+
+static void read_later(const struct api_reading *x, const ProtobufCMessage *request,
+                       const ProtobufCMessage *msg, api_reader *reader)
+{
+    struct api_retry *r = &((struct api_state *)grpc_call_state(x->call))->retry;
+
+    *r = (struct api_retry){{read_again}, r->tries + 1, x->call, request, msg, reader};
+    if (r->tries > API_FETCHES_MAX || !server_await_pages(grpc_call_app(x->call), &r->wait))
+        read_beside(x, request, msg, reader);
+}
+
 void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
                     const ProtobufCMessage *msg, api_reader *reader)
 {
@@ -171,7 +195,7 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
     if (r != -EWOULDBLOCK && x.call)
         note_read(c, request, r, now_ns - began_ns, now_ns);
     if (r == -EWOULDBLOCK)
-        read_beside(&x, request, msg, reader);
+        read_later(&x, request, msg, reader);
     else if (r < 0)
         api_fail_read(c, r);
     else if (x.call)

@@ -450,3 +450,13 @@ bool fake_leader_answers(struct server *s, int status, struct slice body)
 void ask_leader_cancel(struct ask_leader *a)
 {
 }
+
+bool server_prefetch_write(struct server *s, Steadpb__RaftRequest__RequestCase what,
+                           const ProtobufCMessage *msg, struct page_wait *w)
+{
+    return false;
+}
+
+void server_await_pages_cancel(struct page_wait *w)
+{
+}

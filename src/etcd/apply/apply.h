@@ -51,7 +51,8 @@ struct owner apply_owner(const struct auth *a, const Steadpb__RaftRequest *req);
 /* Whether that kind of request is applied while a CORRUPT alarm stands. */
 bool apply_runs_when_corrupt(Steadpb__RaftRequest__RequestCase what);
 /* Whether applying it now would take longer than to write so many keys. Takes less than that, and
- * changes nothing. */
+ * changes nothing. Afterwards mvcc_misses has the uncached pages that the request needs. While
+ * there are any, the result of this function and of the next is only a guess. */
 bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);
 /* Returns whether such a request is a delete or a revocation that a range tombstone can do now. */
 bool apply_may_tombstone(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);

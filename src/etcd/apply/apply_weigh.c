@@ -1,6 +1,7 @@
 /* Whether a request takes long, found out before anything is written: what it would read is read
  * with an allowance, and what it would write is taken from the same. Both branches of a transaction
- * count. The outcome only decides which thread applies it, so members need not agree on it. */
+ * count. The outcome only decides which thread applies it, so members need not agree on it.
+ * The same pass finds the uncached pages that the request needs, and goes on after a miss. */
 #include "etcd/apply/apply_internal.h"
 
 #include "etcd/apply/respond.h"
@@ -20,11 +21,23 @@ struct scales {
 /* Here and below: false when the allowance is used up. Other failures are for the apply to tell. */
 static bool range_fits(struct scales *w, struct mvcc_range q)
 {
-    if (q.end.n == 0)
+    const uint64_t misses = mvcc_misses(w->mvcc)->count;
+
+    if (q.end.n == 0 && q.rev <= 0) {
+        mvcc_probe_read(w->mvcc, q.key);
         return mvcc_spend(w->mvcc, GET_STEPS);
+    }
     arena_reset(&w->arena);
-    return mvcc_range(w->mvcc, &q, &w->arena, &w->found) != -EWOULDBLOCK &&
-           mvcc_spend(w->mvcc, w->puts);
+    return (mvcc_range(w->mvcc, &q, &w->arena, &w->found) != -EWOULDBLOCK ||
+            mvcc_misses(w->mvcc)->count != misses) &&
+           mvcc_spend(w->mvcc, q.end.n ? w->puts : 0);
+}
+
+static void probe_change(struct mvcc *m, struct slice key, bool reads_value, int64_t lease)
+{
+    if (reads_value)
+        mvcc_probe_read(m, key);
+    mvcc_probe_write(m, key, lease);
 }
 
 /* The count is quick to tell of many keys; the walk tells of large values and of deleted keys. */
@@ -32,16 +45,32 @@ static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest
 {
     struct slice key = pb_slice(r->key), end = pb_slice(r->range_end);
 
-    if (end.n == 0)
+    if (end.n == 0) {
+        probe_change(w->mvcc, key, r->prev_kv, 0);
         return mvcc_spend(w->mvcc, WRITE_STEPS);
-    return range_fits(w, (struct mvcc_range){key, end, .count_only = true}) &&
-           mvcc_spend(w->mvcc, (uint64_t)w->found.count * WRITE_STEPS) &&
-           range_fits(w, (struct mvcc_range){key, end, .keys_only = !r->prev_kv});
+    }
+    if (!range_fits(w, (struct mvcc_range){key, end, .count_only = true}) ||
+        !mvcc_spend(w->mvcc, (uint64_t)w->found.count * WRITE_STEPS) ||
+        !range_fits(w, (struct mvcc_range){key, end, .keys_only = !r->prev_kv}))
+        return false;
+    if (key.n) /* Every delete of a range counts its keys as a range tombstone does. */
+        mvcc_probe_tombstone(w->mvcc, key, end);
+    for (size_t i = 0; i < w->found.n; i++)
+        mvcc_probe_write(w->mvcc, w->found.kvs[i].key, 0);
+    return true;
 }
 
-static bool put_fits(struct scales *w, struct slice key)
+static void probe_put(struct mvcc *m, const Etcdserverpb__PutRequest *r)
 {
+    probe_change(m, pb_slice(r->key), r->prev_kv || r->ignore_value || r->ignore_lease, r->lease);
+}
+
+static bool put_fits(struct scales *w, const Etcdserverpb__PutRequest *r)
+{
+    const struct slice key = pb_slice(r->key);
+
     w->puts++;
+    probe_put(w->mvcc, r);
     return !mvcc_put_expands(w->mvcc, key) &&
            mvcc_spend(w->mvcc,
                       mvcc_events_are_due(w->mvcc, key, SLICE_EMPTY) ? UNCOVER_STEPS : WRITE_STEPS);
@@ -59,7 +88,7 @@ static bool op_fits(struct scales *w, const Etcdserverpb__RequestOp *op)
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         return mvcc_spend(w->mvcc, 1) && txn_fits(w, op->request_txn);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
-        return put_fits(w, pb_slice(op->request_put->key));
+        return put_fits(w, op->request_put);
     default:
         return mvcc_spend(w->mvcc, WRITE_STEPS);
     }
@@ -86,25 +115,46 @@ static bool revoke_fits(struct scales *w, int64_t id)
     struct slice *keys;
     size_t n = 0;
 
-    return mvcc_lease_keys(w->mvcc, id, &w->arena, &keys, &n) != -EWOULDBLOCK &&
-           mvcc_spend(w->mvcc, n * WRITE_STEPS);
+    mvcc_probe_lease(w->mvcc, id);
+    if (mvcc_lease_keys(w->mvcc, id, &w->arena, &keys, &n) == -EWOULDBLOCK ||
+        !mvcc_spend(w->mvcc, n * WRITE_STEPS))
+        return false;
+    for (size_t i = 0; i < n; i++)
+        mvcc_probe_write(w->mvcc, keys[i], 0);
+    return true;
+}
+
+static bool request_fits(struct scales *w, const Steadpb__RaftRequest *req)
+{
+    switch (req->request_case) {
+    case STEADPB__RAFT_REQUEST__REQUEST_PUT:
+        probe_put(w->mvcc, req->put);
+        return !mvcc_put_expands(w->mvcc, pb_slice(req->put->key));
+    case STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE:
+        return delete_fits(w, req->delete_range);
+    case STEADPB__RAFT_REQUEST__REQUEST_TXN:
+        return txn_fits(w, req->txn);
+    case STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE:
+        return revoke_fits(w, req->lease_revoke->id);
+    case STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT:
+        mvcc_probe_lease(w->mvcc, req->lease_grant->id);
+        return true;
+    case STEADPB__RAFT_REQUEST__REQUEST_LEASE_CHECKPOINT:
+        for (size_t i = 0; i < req->lease_checkpoint->n_checkpoints; i++)
+            mvcc_probe_lease(w->mvcc, req->lease_checkpoint->checkpoints[i]->id);
+        return true;
+    default:
+        return true;
+    }
 }
 
 bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys)
 {
-    if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_PUT)
-        return mvcc_put_expands(m, pb_slice(req->put->key));
     struct scales w = {.mvcc = m};
-    bool fits = true;
 
     arena_init(&w.arena, SIZE_MAX); /* the allowance bounds it */
     mvcc_allow(m, keys * WRITE_STEPS);
-    if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE)
-        fits = delete_fits(&w, req->delete_range);
-    else if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_TXN)
-        fits = txn_fits(&w, req->txn);
-    else if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE)
-        fits = revoke_fits(&w, req->lease_revoke->id);
+    const bool fits = request_fits(&w, req);
     mvcc_allow_all(m, false);
     arena_deinit(&w.arena);
     return !fits;
@@ -114,7 +164,10 @@ bool apply_may_tombstone(struct mvcc *m, const Steadpb__RaftRequest *req, uint64
 {
     if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE) {
         const Etcdserverpb__DeleteRangeRequest *r = req->delete_range;
-        return !r->prev_kv && mvcc_may_tombstone(m, pb_slice(r->key), pb_slice(r->range_end));
+        if (r->prev_kv || !mvcc_may_tombstone(m, pb_slice(r->key), pb_slice(r->range_end)))
+            return false;
+        mvcc_probe_tombstone(m, pb_slice(r->key), pb_slice(r->range_end));
+        return true;
     }
     /* The expansion walks the whole index. With fewer keys, another thread is done sooner. */
     keys = MIN(MAX(keys, mvcc_key_count(m) / 64), 4 * keys);

@@ -40,6 +40,7 @@ static struct server *new_server(const struct etcd_conf *conf, struct machine *m
     server_write_init(s);
     server_read_init(s);
     server_long_init(s);
+    server_fetch_init(s);
     server_defrag_init(s);
     server_propose_init(s);
     server_auth_init(s);
@@ -134,6 +135,7 @@ void server_start(struct server *s, struct io_server *io, void (*on_ready)(void 
 {
     s->io = io;
     s->started = true;
+    server_fetch_tick(s);
     s->readiness.on_ready = on_ready;
     s->readiness.ctx = ctx;
     server_tick_start(s);
@@ -149,6 +151,7 @@ void server_stop(struct server *s)
         return;
     server_turn(s);
     s->stopping = true;
+    server_fetch_tick(s);
     db_views_stop(s->db); /* checks, hashes and copies of a large store would take minutes */
     passwords_close(take_ptr(&s->passwords));
     server_wake_committed(s);

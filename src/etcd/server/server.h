@@ -40,8 +40,8 @@ struct tls_context;
 /* --- life cycle, for main --- */
 
 /* Threads that libuv's pool needs so that no kind of work waits for another: two each for hashes
- * and copies, for long reads, and for what writes wait for. */
-#define SERVER_POOL_THREADS "6"
+ * and copies, for long reads, and for what writes wait for, and seven for fetches of pages. */
+#define SERVER_POOL_THREADS "13"
 
 /* Fails where server_open would fail because of the settings alone; touches no data. */
 int server_check_conf(const struct etcd_conf *conf, struct err *e);
@@ -262,6 +262,7 @@ struct server_stats {
     uint64_t views;
     uint64_t long_reads, long_writes; /* beside the loop */
     uint64_t long_reads_refused;
+    uint64_t page_fetches; /* Each is one read of neighbouring pages. */
     uint64_t slow_calls, access_lines_lost;
     uint64_t promotions; /* of learners, while we led */
     uint64_t promotions_refused[PROMOTION_REFUSALS];
@@ -313,5 +314,21 @@ void server_close_copy(struct server *s, int fd);
  * checks. A few at a time, the others wait for their turn. */
 void server_offload(struct server *s, int (*fn)(void *arg), void (*after)(void *arg, int result),
                     void *arg);
+
+/* --- pages that are not cached --- */
+
+struct page_wait {
+    void (*done)(struct page_wait *w);
+    struct fetch *fetch; /* It is NULL unless the wait is under way. */
+};
+/* Right after a read under mvcc_allow: returns false if it has missed no page. Otherwise done is
+ * called once another thread has fetched them. The read may then miss further pages. */
+bool server_await_pages(struct server *s, struct page_wait *w);
+/* Does the same for the pages that a write will need. While it waits outside the log, it holds up
+ * no other write. msg need not have been validated. */
+bool server_prefetch_write(struct server *s, Steadpb__RaftRequest__RequestCase what,
+                           const ProtobufCMessage *msg, struct page_wait *w);
+/* Does nothing unless the wait is under way. */
+void server_await_pages_cancel(struct page_wait *w);
 
 #endif

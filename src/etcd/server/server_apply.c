@@ -109,7 +109,7 @@ static const Steadpb__RaftRequest *unpack(struct server *s, const struct raft_en
     return req;
 }
 
-/* False: it takes long, and nothing was done. */
+/* False: it takes long or has missed pages, and nothing was done. */
 static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_large)
 {
     struct apply_ctx x = server_apply_ctx(s, &s->apply_arena);
@@ -123,10 +123,14 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
         return true;
     }
     const Steadpb__RaftRequest *req = unpack(s, e);
-    if (!also_large && s->started && apply_takes_long(s->mvcc, req, s->machine->large_keys)) {
-        x.tombstones = !s->stopping && server_may_tombstone(s, req);
-        if (!x.tombstones)
+    if (!also_large && s->started) {
+        const bool is_large = apply_takes_long(s->mvcc, req, s->machine->large_keys);
+        x.tombstones = is_large && !s->stopping && server_may_tombstone(s, req);
+        mvcc_probe_upkeep(s->mvcc);
+        if (mvcc_misses(s->mvcc)->n || is_large != x.tombstones) {
+            s->large.missed = *mvcc_misses(s->mvcc);
             return false;
+        }
     }
     int code = apply_request(&x, req, &resp);
     if (apply_is_fatal(code))

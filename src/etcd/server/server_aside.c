@@ -16,6 +16,11 @@
 #include "base/log.h"
 #include "etcd/apply/entry.h"
 
+/* An entry that still misses pages after so many fetches counts as large. The cache may be too
+ * small to hold them all at once. */
+#define ENTRY_FETCHES_MAX 64
+#define PROBE_AHEAD_NS    NS_PER_MS /* So long may it take to find the next entries' pages. */
+
 /* An entry that was committed, with its data behind. */
 struct later {
     struct list link;
@@ -25,6 +30,7 @@ struct later {
         LATER_LARGE,            /* It takes long, and goes to another thread. */
         LATER_AWAITS_EXPANSION, /* It takes long for now, and is weighed again afterwards. */
     } state;
+    unsigned fetches; /* So often it has waited for pages. */
 };
 
 struct aside {
@@ -201,6 +207,46 @@ static bool begin(struct server *s, const struct later *l)
     return true;
 }
 
+/* Returns the request of an entry, in apply_arena, or NULL if it has none of the v3 API. */
+static const Steadpb__RaftRequest *request_of(struct server *s, const struct later *l)
+{
+    struct v2_request old;
+
+    arena_reset(&s->apply_arena);
+    return l->entry.data.n && !v2_request_read(l->entry.data, &old)
+               ? entry_unpack(&s->apply_arena, l->entry.data)
+               : NULL;
+}
+
+/* Fetches what the first entry has just missed, together with the pages of the next ones. */
+static void fetch_pages(struct server *s, const struct later *first)
+{
+    const uint64_t deadline_ns = server_now_ns(s) + PROBE_AHEAD_NS;
+    const struct page_misses *found = mvcc_misses(s->mvcc);
+    struct page_misses *all = &s->large.missed;
+
+    for (struct list *it = first->link.next;
+         it != &s->large.later && all->n < PAGE_MISSES_AHEAD && server_now_ns(s) < deadline_ns;
+         it = it->next) {
+        const Steadpb__RaftRequest *req = request_of(s, container_of(it, struct later, link));
+        if (!req || apply_takes_long(s->mvcc, req, s->machine->large_keys))
+            break;
+        for (size_t i = 0; i < found->n; i++)
+            page_misses_add(all, found->runs[i]);
+    }
+    server_fetch(s, FETCH_WRITE, all);
+}
+
+/* Other requests change what the event loop reads outside of the store. */
+static bool may_go_aside(struct server *s, const struct later *l)
+{
+    const Steadpb__RaftRequest *req = request_of(s, l);
+
+    return req && (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_TXN ||
+                   req->request_case == STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE ||
+                   req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE);
+}
+
 /* Returns whether the entry has been applied. */
 static bool try_entry(struct server *s, struct later *l)
 {
@@ -209,6 +255,12 @@ static bool try_entry(struct server *s, struct later *l)
     if (l->state != LATER_LARGE) {
         if (server_apply_some(s, &l->entry, 1, false))
             return true;
+        if (server_is_fetching(s, FETCH_WRITE))
+            return false;
+        if (s->large.missed.n && (++l->fetches <= ENTRY_FETCHES_MAX || !may_go_aside(s, l))) {
+            fetch_pages(s, l);
+            return false;
+        }
         /* Once those who wait for a commit have it, the entry may become a range tombstone. */
         if (mvcc_expanding(s->mvcc) || !list_empty(&s->checkpoint.waits)) {
             l->state = LATER_AWAITS_EXPANSION;
@@ -222,7 +274,7 @@ static bool try_entry(struct server *s, struct later *l)
 void server_aside_step(struct server *s)
 {
     while (!s->large.aside && !list_empty(&s->large.later) && !server_step_is_due(s) &&
-           server_checkpoint_within(s)) {
+           !server_is_fetching(s, FETCH_WRITE) && server_checkpoint_within(s)) {
         struct later *l = list_first(&s->large.later, struct later, link);
         if (!try_entry(s, l))
             return;

@@ -149,14 +149,18 @@ static bool step(struct server *s, uint64_t now_ns, uint64_t *ret_records)
     if (!mvcc_compact_pending(s->mvcc))
         return false;
     const int64_t pinned = mvcc_pinned(s->mvcc);
-    if (!list_empty(&s->large.later) || mvcc_expanding(s->mvcc) ||
-        (pinned && pinned <= mvcc_compact_revision(s->mvcc)))
+    /* Where the store exceeds the cache, some entry nearly always waits for a page. */
+    const bool entries_wait = !list_empty(&s->large.later) && !server_is_fetching(s, FETCH_WRITE);
+    if (s->large.aside || entries_wait || server_is_fetching(s, FETCH_STEP) ||
+        mvcc_expanding(s->mvcc) || (pinned && pinned <= mvcc_compact_revision(s->mvcc)))
         return true;
     /* Writes that wait for the disk go first. */
     if (!hash_first(s) || server_store_fills(s))
         return true;
     int r = remove_batch(s, now_ns, ret_records);
-    if (r < 0)
+    if (r == -EWOULDBLOCK)
+        server_fetch(s, FETCH_STEP, mvcc_misses(s->mvcc));
+    else if (r < 0)
         server_die_of_store(s, r);
     server_checkpoint_maybe(s, now_ns);
     if (*ret_records)
@@ -164,7 +168,7 @@ static bool step(struct server *s, uint64_t now_ns, uint64_t *ret_records)
     if (r == 0)
         log_info("mvcc", "finished scheduled compaction",
                  LOG_I64("compact-revision", mvcc_compact_revision(s->mvcc)));
-    return r > 0;
+    return r != 0;
 }
 
 static uint64_t puts_so_far(const struct server *s)
@@ -202,7 +206,7 @@ static unsigned parts_of_loop(const struct server *s)
  * a part of a batch gets that part of the configured pause. */
 static uint64_t period_ms(const struct server *s, uint64_t took_ns, uint64_t records)
 {
-    if (s->compaction.state == COMPACTION_HURRIED)
+    if (s->compaction.state == COMPACTION_HURRIED || server_is_fetching(s, FETCH_STEP))
         return HURRIED_MS;
     if (records == 0)
         return s->compaction.state == COMPACTION_PACED ? RETRY_MS : HURRIED_MS;

@@ -78,9 +78,11 @@ static bool take_step(struct server *s, int (*work)(struct server *s))
          r > 0 && keys < s->machine->large_keys && server_now_ns(s) - began_ns < STEP_NS;
          keys += MVCC_EXPAND_KEYS)
         r = work(s);
-    if (r < 0)
+    if (r == -EWOULDBLOCK)
+        server_fetch(s, FETCH_STEP, mvcc_misses(s->mvcc));
+    else if (r < 0)
         server_die_of_store(s, r);
-    return r > 0;
+    return r != 0;
 }
 
 static bool is_idle(struct server *s)
@@ -137,16 +139,16 @@ static void expansion_step(struct server *s)
 
 void server_deferred_step(struct server *s)
 {
-    const bool has_room = !server_store_fills(s);
+    const bool may_step = !server_store_fills(s) && !server_is_fetching(s, FETCH_STEP);
 
     if (s->stopping)
         return;
     if (mvcc_expanding(s->mvcc)) {
         s->steps.began_ns = server_now_ns(s);
-        if (has_room)
+        if (may_step)
             expansion_step(s);
         server_turn(s);
-    } else if (!is_idle(s) || (has_room && !take_step(s, drain))) {
+    } else if (!is_idle(s) || (may_step && !take_step(s, drain))) {
         s->steps.state = STEPS_OFF;
         s->machine->wake(s->machine, WAKE_DEFERRED, 0);
     }

@@ -54,6 +54,8 @@ static void replace_store(struct server *s)
         server_die("the snapshot that was received cannot take the store's place", e.msg);
     if (old_fd >= 0)
         server_close_copy(s, old_fd);
+    if (s->started)
+        server_fetch_tick(s);
     watch_hub_replace_store(s->watches, s->mvcc, last_rev);
     server_v2_replaced(s, last_v2);
     server_know_members(s);

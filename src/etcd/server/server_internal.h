@@ -336,7 +336,26 @@ struct large_writes {
     /* Unless this is NULL, another thread applies that first one. The store is then frozen, and
      * there is no expansion. */
     struct aside *aside;
-    bool wrote_much; /* The store still has the memory of such a write. */
+    struct page_misses missed; /* The entry that was last refused needs these pages. */
+    bool wrote_much;           /* The store still has the memory of such a write. */
+};
+
+/* server_fetch.c. Each kind has one fetch at a time. */
+enum fetch_kind {
+    FETCH_WRITE,  /* Committed entries and commits wait for it. */
+    FETCH_STEP,   /* A compaction or server_deferred.c waits for it. */
+    FETCH_UPKEEP, /* See mvcc_upkeep_misses. */
+    FETCH_KINDS
+};
+
+struct fetches {
+    struct own_fetch {
+        struct page_wait wait;
+        struct server *server;
+    } own[FETCH_KINDS];
+    size_t clients;    /* So many fetches for clients are running. */
+    struct list queue; /* The others wait here. */
+    uint64_t cold_until_ns, blocking_until_ns;
 };
 
 /* server_snap_out.c */
@@ -402,6 +421,7 @@ struct server {
     struct v2_member v2;
     struct arena apply_arena;
     struct large_writes large;
+    struct fetches fetches;
     char *snap_dir; /* member/snap */
     struct incoming_snapshot incoming;
     struct outgoing_snapshots outgoing;
@@ -569,6 +589,19 @@ bool server_step_is_due(const struct server *s);
 bool server_writes_await_expansion(const struct server *s);
 /* At a stop: leaves no range tombstone and, unless the disk is full, no memtable, and syncs. */
 void server_finish_store(struct server *s);
+
+/* server_fetch.c */
+void server_fetch_init(struct server *s);
+/* Also at the start, at the stop, and after the store has been replaced. */
+void server_fetch_tick(struct server *s);
+/* Fetches the pages and clears the list, unless a fetch of that kind is running. A turn follows. */
+void server_fetch(struct server *s, enum fetch_kind kind, struct page_misses *misses);
+static inline bool server_is_fetching(const struct server *s, enum fetch_kind kind)
+{
+    return s->fetches.own[kind].wait.fetch != NULL;
+}
+/* As mvcc_may_write, and fetches what is missing. */
+bool server_may_write(struct server *s);
 
 /* server_long.c */
 void server_long_init(struct server *s);

@@ -210,7 +210,7 @@ bool server_commit(struct server *s, uint64_t now_ns)
         return false;
     if (db_changes(s->db) == 0)
         return true;
-    if (db_checkpoint_pending(s->db))
+    if (db_checkpoint_pending(s->db) || !server_may_write(s))
         return false;
     checkpoint_begin(s, now_ns);
     server_offload_short(s, checkpoint_sync, checkpoint_done, s);
@@ -225,7 +225,8 @@ void server_when_committed(struct server *s, struct commit_wait *w)
 
 bool server_shows_all(struct server *s)
 {
-    return !s->large.aside && mvcc_flush(s->mvcc) == 0 && server_commit(s, server_now_ns(s));
+    return !s->large.aside && server_may_write(s) && mvcc_flush(s->mvcc) == 0 &&
+           server_commit(s, server_now_ns(s));
 }
 
 void server_wake_committed(struct server *s)
@@ -252,7 +253,8 @@ static void store_applied_index(struct server *s)
 
 void server_checkpoint_maybe(struct server *s, uint64_t now_ns)
 {
-    if (s->large.aside || db_checkpoint_pending(s->db))
+    server_fetch(s, FETCH_UPKEEP, mvcc_upkeep_misses(s->mvcc));
+    if (s->large.aside || db_checkpoint_pending(s->db) || !server_may_write(s))
         return;
     if (db_changes(s->db) == 0)
         store_applied_index(s);
@@ -275,6 +277,8 @@ static void checkpoint_wait(struct server *s)
 
 bool server_checkpoint_within(struct server *s)
 {
+    if (!server_may_write(s))
+        return false;
     if (db_changes(s->db) < CHECKPOINT_CHANGES && db_change_bytes(s->db) < CHECKPOINT_BYTES)
         return true;
     if (server_store_lags(s) && s->started)

@@ -278,6 +278,7 @@ static void on_tick(struct server *s)
     struct raft_status st;
 
     raft_status(s->raft, &st);
+    server_fetch_tick(s);
     expiry_clock_tick(&s->timers.expiry, now, st.applied, st.last);
     server_expire_proposals(s, now);
     server_expire_reads(s, now);

@@ -97,7 +97,7 @@ static void close_cursor(MDB_cursor **c)
 
 static int open_cursor(const struct table_reader *r, MDB_cursor **ret)
 {
-    return r->txn ? db_error(mdb_cursor_open(r->txn, db_dbi(r->db, DB_COUNT), ret)) : -EIO;
+    return db_error(table_cursor(r, DB_COUNT, ret));
 }
 
 /* 1 and the block that op leads to; 0: there is none. */
@@ -109,9 +109,9 @@ static int move(const struct table_reader *r, MDB_cursor *c, MDB_cursor_op op, s
 
     if (rc < 0)
         return rc;
-    rc = mdb_cursor_get(c, &k, &v, op);
+    rc = table_move(r, DB_COUNT, c, &k, &v, op);
     if (rc)
-        return rc == MDB_NOTFOUND ? 0 : err_set(r->e, db_error(rc), "table count: a page is wrong");
+        return rc == MDB_NOTFOUND ? 0 : table_failed(r, DB_COUNT, rc);
     struct slice key = slice_of(k.mv_data, k.mv_size);
     if (key.n == 1 && key.p[0] == KEY_STAMP)
         return 0;
@@ -135,9 +135,9 @@ static int find(const struct table_reader *r, MDB_cursor *c, struct slice key, s
 
     set_begin(&wanted, index_table_key(key, raw));
     MDB_val k = {wanted.nkey, wanted.key}, v;
-    int rc = mdb_cursor_get(c, &k, &v, MDB_SET_RANGE);
+    int rc = table_move(r, DB_COUNT, c, &k, &v, MDB_SET_RANGE);
     if (rc && rc != MDB_NOTFOUND)
-        return err_set(r->e, db_error(rc), "table count: a page is wrong");
+        return table_failed(r, DB_COUNT, rc);
     bool exact = !rc && slice_eq(slice_of(k.mv_data, k.mv_size), slice_of(wanted.key, wanted.nkey));
     rc = move(r, c, exact ? MDB_GET_CURRENT : rc ? MDB_LAST : MDB_PREV, ret);
     return rc == 0 ? table_damaged(r->e, DB_COUNT, key, "no block holds it") : rc;
@@ -207,6 +207,21 @@ int blocks_change(struct blocks *b, const struct table_reader *r, struct slice k
     if (records < 0 && block.records < b->max / 8)
         return join(b, r, c, &block);
     return replace_block(r, c, &block);
+}
+
+void blocks_probe(const struct blocks *b, const struct table_reader *r, struct slice key)
+{
+    cleanup_cursor MDB_cursor *c = NULL;
+    struct block block;
+
+    if (open_cursor(r, &c) < 0 || find(r, c, key, &block) < 0 || block.records < b->max)
+        return;
+    /* One more record splits the block, which reads its first half. */
+    cleanup_index_iter struct index_iter it = {0};
+    struct index_entry entry;
+    if (index_iter_init(&it, r, begin_of(&block), SLICE_LIT("\0")) == 0)
+        while (index_iter_next(&it, &key, &entry) > 0 && it.records <= block.records / 2 + 1)
+            ;
 }
 
 /* --- all of it --- */

@@ -58,6 +58,8 @@ int blocks_stamp(struct blocks *b, const struct table_reader *r, const struct ta
  * keys of its block. */
 int blocks_change(struct blocks *b, const struct table_reader *r, struct slice key, int records,
                   int live);
+/* Notes the uncached pages that blocks_change would read. */
+void blocks_probe(const struct blocks *b, const struct table_reader *r, struct slice key);
 
 struct blocks_sum {
     uint64_t records, live;

@@ -87,6 +87,7 @@ int db_note_commit(struct db *db)
         return ERR_DATA_DAMAGED;
     DB_LOCKED(db);
     db->last = *newest;
+    db->cache_is_current = false;
     db->free_pages_known = false;
     r = db_root_extend(db->fd, newest);
     if (r < 0)
@@ -195,6 +196,8 @@ void db_env_close(struct db *db)
     if (db->txn)
         mdb_txn_abort(db->txn);
     db->txn = NULL;
+    db_cache_free(db);
+    db->map = 0;
     map_fault_forget();
     if (db->env)
         mdb_env_close(db->env);

@@ -59,6 +59,9 @@ struct db {
     uintptr_t map;         /* where the file is mapped; 0: unknown */
     uint64_t released_end; /* of the file, when its new pages were last let go of */
 
+    struct db_cache *cache;       /* It is NULL until db_cache.c needs it. */
+    atomic_bool cache_is_current; /* It knows the last commit. */
+
     struct db_defrag *defrag; /* NULL unless one of db_defrag.h is running. */
 
     struct db_mark mark;
@@ -85,6 +88,7 @@ static inline void db_unlock_p(pthread_mutex_t **lock)
 /* Opens the environment over a settled file; db->last and the sizes follow it. */
 int db_env_open(struct db *db, struct err *e);
 void db_env_close(struct db *db);
+void db_cache_free(struct db *db);
 /* Reads the root of the last commit back into db->last, and the file's length. */
 int db_note_commit(struct db *db);
 /* Once the file is open, and after each commit: what it has grown by does not stay mapped. */

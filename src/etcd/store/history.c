@@ -164,7 +164,7 @@ int history_get(const struct table_reader *r, struct rev rev, struct history_rec
     struct slice key = slice_of(raw, sizeof raw), value;
 
     rev_encode(rev, raw);
-    int rc = db_get_in(r->db, r->txn, DB_HISTORY, key, &value);
+    int rc = table_find(r, DB_HISTORY, key, &value);
     if (rc == ERR_DATA_DAMAGED)
         return table_damaged(r->e, DB_HISTORY, key, "a page of the file is wrong");
     if (rc == 0)
@@ -172,6 +172,14 @@ int history_get(const struct table_reader *r, struct rev rev, struct history_rec
     if (rc < 0)
         return rc;
     return open_record(key, value, ret, r->e);
+}
+
+void history_probe(const struct table_reader *r, struct rev rev, enum db_reach reach)
+{
+    uint8_t raw[REV_BYTES];
+
+    rev_encode(rev, raw);
+    table_probe(r, DB_HISTORY, slice_of(raw, sizeof raw), reach);
 }
 
 int history_del(const struct table_reader *r, struct table_sum *sum, struct rev rev)
@@ -190,9 +198,7 @@ int history_del(const struct table_reader *r, struct table_sum *sum, struct rev 
 int history_iter_init(struct history_iter *it, const struct table_reader *r)
 {
     *it = (struct history_iter){.r = r};
-    if (!r->txn)
-        return -EIO;
-    return db_error(mdb_cursor_open(r->txn, db_dbi(r->db, DB_HISTORY), &it->cursor));
+    return db_error(table_cursor(r, DB_HISTORY, &it->cursor));
 }
 
 void history_iter_deinit(struct history_iter *it)
@@ -205,12 +211,12 @@ void history_iter_deinit(struct history_iter *it)
 static int step(struct history_iter *it, MDB_val *k, MDB_cursor_op op, struct history_record *ret)
 {
     MDB_val v;
-    int rc = mdb_cursor_get(it->cursor, k, &v, op);
+    int rc = table_move(it->r, DB_HISTORY, it->cursor, k, &v, op);
 
     if (rc == MDB_NOTFOUND)
         return 0;
     if (rc)
-        return err_set(it->r->e, db_error(rc), "table history: a page of the file is wrong");
+        return table_failed(it->r, DB_HISTORY, rc);
     rc = table_spend(it->r, 1 + v.mv_size / TABLE_STEP_BYTES);
     if (rc == 0)
         rc = open_record(slice_of(k->mv_data, k->mv_size), slice_of(v.mv_data, v.mv_size), ret,

@@ -77,4 +77,7 @@ static inline void cleanup_history_iter_p(struct history_iter *it)
 }
 #define cleanup_history_iter __attribute__((cleanup(cleanup_history_iter_p)))
 
+/* As table_probe. */
+void history_probe(const struct table_reader *r, struct rev rev, enum db_reach reach);
+
 #endif

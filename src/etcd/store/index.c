@@ -202,6 +202,24 @@ int index_get(const struct table_reader *r, struct slice key, struct index_entry
     return 0;
 }
 
+void index_probe(const struct table_reader *r, struct slice key, enum db_reach reach)
+{
+    if (!index_is_long(key)) {
+        table_probe(r, DB_INDEX, key, reach);
+        return;
+    }
+    cleanup_free struct long_id *ids = xmalloc(index_parts(key) * sizeof *ids);
+    struct place p;
+
+    find_place(key, &p);
+    table_probe(r, p.table, p.key, reach);
+    digest_parts(key, ids);
+    for (size_t i = 0; i < index_parts(key); i++) {
+        table_probe(r, i ? DB_LONG : DB_INDEX, sign_key(ids, key, i, p.raw), reach);
+        table_probe(r, DB_LONG, slice_of(&ids[i], sizeof *ids), reach);
+    }
+}
+
 int index_put(const struct table_reader *r, struct table_sum *sum, struct buf *scratch,
               struct slice key, const struct index_entry *old, const struct index_entry *entry)
 {

@@ -78,4 +78,7 @@ static inline void cleanup_index_iter_p(struct index_iter *it)
 }
 #define cleanup_index_iter __attribute__((cleanup(cleanup_index_iter_p)))
 
+/* As table_probe, for all records that a change of the key touches. */
+void index_probe(const struct table_reader *r, struct slice key, enum db_reach reach);
+
 #endif

@@ -33,9 +33,7 @@ int index_iter_init(struct index_iter *it, const struct table_reader *r, struct 
     *it = (struct index_iter){.r = r, .from = from, .end = end, .along = index_is_long(from)};
     buf_init(&it->key, INDEX_KEY_MAX);
     buf_init(&it->ids, INDEX_KEY_MAX);
-    if (!r->txn)
-        return -EIO;
-    return db_error(mdb_cursor_open(r->txn, db_dbi(r->db, DB_INDEX), &it->cursor));
+    return db_error(table_cursor(r, DB_INDEX, &it->cursor));
 }
 
 void index_iter_deinit(struct index_iter *it)
@@ -59,7 +57,7 @@ static int first_record(struct index_iter *it, MDB_val *ret_key, MDB_val *ret_va
     if (key.p != raw)
         memcpy(raw, key.p, key.n);
     *ret_key = (MDB_val){key.n, raw};
-    return mdb_cursor_get(it->cursor, ret_key, ret_value, MDB_SET_RANGE);
+    return table_move(it->r, DB_INDEX, it->cursor, ret_key, ret_value, MDB_SET_RANGE);
 }
 
 /* The next record of `index`, at first the one where from is or would be. */
@@ -71,13 +69,13 @@ static int next_record(struct index_iter *it, struct slice *ret_key, struct slic
     if (rc < 0)
         return rc;
     rc = it->placed || it->from.n == 0
-             ? mdb_cursor_get(it->cursor, &k, &v, MDB_NEXT) /* unplaced: the first */
+             ? table_move(it->r, DB_INDEX, it->cursor, &k, &v, MDB_NEXT) /* unplaced: the first */
              : first_record(it, &k, &v);
     it->placed = true;
     if (rc == MDB_NOTFOUND)
         return 0;
     if (rc)
-        return err_set(it->r->e, db_error(rc), "table index: a page of the file is wrong");
+        return table_failed(it->r, DB_INDEX, rc);
     *ret_key = slice_of(k.mv_data, k.mv_size);
     *ret_value = slice_of(v.mv_data, v.mv_size);
     return 1;
@@ -104,7 +102,7 @@ static int descend(struct index_iter *it, const uint8_t *part)
     struct long_id before, id;
 
     if (!it->deep) {
-        int rc = mdb_cursor_open(it->r->txn, db_dbi(it->r->db, DB_LONG), &it->deep);
+        int rc = table_cursor(it->r, DB_LONG, &it->deep);
         if (rc)
             return db_error(rc);
     }
@@ -134,7 +132,7 @@ static int first_deep(struct index_iter *it, MDB_val *ret_key, MDB_val *ret_valu
     struct slice key =
         index_long_key(&id, slice_of(rest.p, MIN(rest.n, (size_t)INDEX_KEY_INLINE_MAX)), more, raw);
     *ret_key = (MDB_val){key.n, raw};
-    return mdb_cursor_get(it->deep, ret_key, ret_value, MDB_SET_RANGE);
+    return table_move(it->r, DB_LONG, it->deep, ret_key, ret_value, MDB_SET_RANGE);
 }
 
 /* Back to the sign that led here. */
@@ -151,7 +149,9 @@ static int ascend(struct index_iter *it)
     struct long_id id = last_id(it);
     struct slice key = index_long_key(&id, slice_of(part, sizeof part), true, raw);
     MDB_val k = {key.n, raw}, v;
-    int rc = mdb_cursor_get(it->deep, &k, &v, MDB_SET);
+    int rc = table_move(it->r, DB_LONG, it->deep, &k, &v, MDB_SET);
+    if (rc == EWOULDBLOCK)
+        return -EWOULDBLOCK;
     return rc ? table_damaged(it->r->e, DB_LONG, key, "record is missing") : 2;
 }
 
@@ -165,9 +165,10 @@ static int next_deep(struct index_iter *it, struct slice *ret_key, struct index_
 
     if (rc < 0)
         return rc;
-    rc = it->entered ? first_deep(it, &k, &v) : mdb_cursor_get(it->deep, &k, &v, MDB_NEXT);
+    rc = it->entered ? first_deep(it, &k, &v)
+                     : table_move(it->r, DB_LONG, it->deep, &k, &v, MDB_NEXT);
     if (rc && rc != MDB_NOTFOUND)
-        return err_set(it->r->e, db_error(rc), "table long: a page of the file is wrong");
+        return table_failed(it->r, DB_LONG, rc);
     struct slice key = rc ? SLICE_EMPTY : slice_of(k.mv_data, k.mv_size);
     if (!slice_starts(key, slice_of(&id, sizeof id)))
         return ascend(it);

@@ -147,6 +147,24 @@ int journal_remove(struct journal *j, struct db *db, struct table_sum *sum, stru
                ?: append_key(&j->chunk, first) ?: append_key(&j->chunk, last);
 }
 
+static bool chunk_is_cached(const struct table_reader *r, uint64_t chunk)
+{
+    const uint64_t misses = table_misses(r);
+    uint8_t number[NUMBER_BYTES];
+
+    put_be64(number, chunk);
+    table_probe(r, DB_JOURNAL, slice_of(number, sizeof number), DB_REACH_NEIGHBORS);
+    return table_misses(r) == misses;
+}
+
+/* A commit adds fewer chunks than are asked for here, so the removal keeps up. */
+static void probe_oldest(const struct journal *j, const struct table_reader *r,
+                         const struct table_sum *sum)
+{
+    for (uint64_t i = 0; i < MIN(sum->count, (uint64_t)PAGE_MISSES_MAX); i++)
+        (void)chunk_is_cached(r, j->next - sum->count + i);
+}
+
 int journal_flush(struct journal *j, const struct table_reader *r, struct table_sum *sum,
                   const struct memtable *t)
 {
@@ -162,6 +180,10 @@ int journal_flush(struct journal *j, const struct table_reader *r, struct table_
         uint32_t crc = 0;
 
         put_be64(raw, j->next - sum->count);
+        if (!chunk_is_cached(r, j->next - sum->count)) {
+            probe_oldest(j, r, sum); /* A later flush removes them. */
+            break;
+        }
         rc = table_get(r, DB_JOURNAL, number, &payload, &crc);
         if (rc == ERR_KEY_NOT_FOUND)
             return table_damaged(r->e, DB_JOURNAL, number, "record is missing");

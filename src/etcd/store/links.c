@@ -32,6 +32,12 @@ static bool jumps_over_both(const struct table_reader *r, const struct rev_link 
            jump[0].dist < UINT32_MAX / 4;
 }
 
+void links_probe(const struct table_reader *r, const struct index_entry *old)
+{
+    if (jumps_over_both(r, old->jump))
+        history_probe(r, old->jump[1].rev, DB_REACH_KEY);
+}
+
 int links_extend(const struct table_reader *r, const struct index_entry *old,
                  struct history_record *rec, struct index_entry *entry)
 {

@@ -50,4 +50,7 @@ int links_find(const struct table_reader *r, struct slice key, const struct inde
 int links_load(const struct table_reader *r, struct slice key, struct rev rev,
                struct history_record *ret);
 
+/* Notes the uncached pages that links_extend would read. */
+void links_probe(const struct table_reader *r, const struct index_entry *old);
+
 #endif

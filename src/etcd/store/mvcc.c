@@ -258,7 +258,7 @@ int mvcc_flush(struct mvcc *m)
     buf_shrink(&m->scratch, SCRATCH_KEEP);
     if (rc < 0 || !m->dirty)
         return rc;
-    struct table_reader r = mvcc_reader(m);
+    struct table_reader r = mvcc_probe_reader(m, &m->upkeep_misses);
     rc = journal_flush(&m->journal, &r, &m->s.journal, &m->memtable);
     if (rc == 0)
         rc = mvcc_sum_write(m) ?: mvcc_state_write(m);

@@ -26,6 +26,7 @@
 #include "base/arena.h"
 #include "base/err.h"
 #include "etcd/store/db.h"
+#include "etcd/store/page_cache.h"
 
 struct mvcc;
 
@@ -104,6 +105,27 @@ int mvcc_snapshot(struct mvcc *m, struct mvcc **ret);
 /* The same without a commit, for reads of one range only. -ESTALE: a key of it has changed since
  * the last commit, or it takes too long to find out. */
 int mvcc_snapshot_range(struct mvcc *m, struct slice key, struct slice end, struct mvcc **ret);
+
+/* --- work that must not wait for the disk ---
+ * While the store is nonblocking, reads under an allowance fail with -EWOULDBLOCK before they touch
+ * a page that is not cached. So do mvcc_compact_step, mvcc_expand_step and mvcc_drain_step, which
+ * can be called again. Snapshots always block, and so does a store while it is frozen. */
+void mvcc_set_nonblocking(struct mvcc *m, bool on);
+/* Returns the pages that were missed since mvcc_allow, mvcc_may_write or such a step last began. */
+struct page_misses *mvcc_misses(struct mvcc *m);
+/* Returns the pages for want of which writes have put off the upkeep of the memtable and its
+ * journal. Whoever fetches them clears the list. */
+struct page_misses *mvcc_upkeep_misses(struct mvcc *m);
+/* Returns whether the pages are cached that every write, flush and commit needs. */
+bool mvcc_may_write(struct mvcc *m);
+/* These add to mvcc_misses what an operation would read from the disk: mvcc_get of the newest
+ * version, a put or delete of the key, a change of the lease's record, and mvcc_tombstone_range. */
+void mvcc_probe_read(struct mvcc *m, struct slice key);
+void mvcc_probe_write(struct mvcc *m, struct slice key, int64_t lease);
+void mvcc_probe_lease(struct mvcc *m, int64_t id);
+void mvcc_probe_tombstone(struct mvcc *m, struct slice key, struct slice end);
+/* Does the same for the memtable's upkeep, once that can be put off no longer. */
+void mvcc_probe_upkeep(struct mvcc *m);
 
 /* --- writes ---
  * begin; any number of put and delete; end. Reads in between see the writes. All of one begin/end

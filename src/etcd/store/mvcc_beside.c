@@ -9,6 +9,7 @@ void mvcc_allow(struct mvcc *m, uint64_t steps)
     assert(!m->writing && !m->bounded);
     m->bounded = true;
     m->allowance = steps;
+    page_misses_clear(&m->misses);
     m->ranges_before = m->stats.ranges;
 }
 
@@ -37,6 +38,7 @@ static int copy_on_view(struct mvcc *m, bool is_snapshot, struct mvcc **ret)
     *f = *m;
     f->view = view;
     f->is_snapshot = is_snapshot;
+    (is_snapshot ? f : m)->nonblocking = false; /* That one goes to another thread. */
     f->counts_before = m->counts.uses;
     f->stats_before = m->stats;
     f->damage = (struct err){0};
@@ -65,6 +67,8 @@ int mvcc_freeze(struct mvcc *m, struct mvcc **ret)
 void mvcc_unfreeze(struct mvcc *m, struct mvcc *frozen)
 {
     db_view_end(m->db, frozen->view);
+    if (!frozen->is_snapshot)
+        m->nonblocking = frozen->nonblocking;
     counts_take(&m->counts, &frozen->counts, frozen->counts_before, m->s.rev);
     m->stats.ranges += frozen->stats.ranges - frozen->stats_before.ranges;
     m->stats.walked += frozen->stats.walked - frozen->stats_before.walked;

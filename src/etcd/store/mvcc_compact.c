@@ -124,6 +124,29 @@ static bool leaves_work(const struct mvcc *m, const struct history_record *rec)
     return is_old(m, rec->prev) || (rec->tombstone && is_old(m, rec->rev));
 }
 
+/* Notes the uncached pages that compact_record would read. */
+static void probe_record(struct mvcc *m, const struct table_reader *probe,
+                         const struct history_record *rec)
+{
+    if (rec->tombstone && is_old(m, rec->rev))
+        mvcc_index_probe(m, probe, rec->key, DB_REACH_NEIGHBORS);
+    if (rec->tombstone)
+        history_probe(probe, rec->rev, DB_REACH_NEIGHBORS);
+    if (is_old(m, rec->prev))
+        history_probe(probe, rec->prev, DB_REACH_NEIGHBORS);
+}
+
+/* After a miss, asks for the pages of the next records too. Returns -EWOULDBLOCK. */
+static int probe_ahead(struct mvcc *m, struct history_iter *it, size_t max_records)
+{
+    struct history_record rec;
+
+    while (max_records-- && m->misses.n < PAGE_MISSES_AHEAD && history_iter_next(it, &rec) > 0 &&
+           rec.rev.main <= m->s.compact_rev)
+        probe_record(m, it->r, &rec);
+    return -EWOULDBLOCK;
+}
+
 int mvcc_compact_step(struct mvcc *m, size_t max_records)
 {
     struct table_reader r = mvcc_reader(m);
@@ -136,7 +159,8 @@ int mvcc_compact_step(struct mvcc *m, size_t max_records)
     /* An expansion needs the old versions, and adds to the history. */
     if (mvcc_expanding(m) || mvcc_is_pinned(m, m->s.compact_rev))
         return 1;
-    int rc = history_iter_init(&it, &r);
+    const struct table_reader probe = mvcc_probe_reader(m, &m->misses);
+    int rc = mvcc_may_write(m) ? history_iter_init(&it, &probe) : -EWOULDBLOCK;
     if (rc < 0)
         return rc;
     m->dirty = true;
@@ -144,6 +168,9 @@ int mvcc_compact_step(struct mvcc *m, size_t max_records)
     rc = history_iter_seek(&it, m->s.compact_at, &rec);
     for (size_t n = 0; rc > 0 && rec.rev.main <= m->s.compact_rev && n < max_records; n++) {
         struct rev next = {rec.rev.main, rec.rev.sub + 1};
+        probe_record(m, &probe, &rec);
+        if (m->misses.n)
+            return probe_ahead(m, &it, max_records);
         moved = leaves_work(m, &rec);
         rc = moved ? compact_record(m, &r, &rec) : 0;
         if (rc < 0)

@@ -13,6 +13,10 @@
 /* A record of the table takes about so many bytes, with its share of the unused room in its page.
  */
 #define RECORD_BYTES 128
+/* While the sweep waits for pages, the memtable may exceed its limit by a quarter. Then writes
+ * wait too, for the pages of as many entries as the largest write on the event loop adds. */
+#define OVERDRAFT_DIVISOR   4
+#define POSTPONED_BYTES_MAX (256u << 10)
 
 void mvcc_set_memtable_limit(struct mvcc *m, size_t bytes)
 {
@@ -42,31 +46,79 @@ static int forget(struct mvcc *m, struct slice first, struct slice last)
     return journal_remove(&m->journal, m->db, &m->s.journal, first, last);
 }
 
-/* Moves the next entries to the table, at least one and until they have so many bytes. */
-static int sweep(struct mvcc *m, const struct table_reader *r, size_t bytes)
+void mvcc_index_probe(struct mvcc *m, const struct table_reader *r, struct slice key,
+                      enum db_reach reach)
+{
+    if (!r->misses)
+        return;
+    index_probe(r, key, reach);
+    blocks_probe(&m->blocks, r, key);
+}
+
+static struct memtable_iter sweep_position(const struct mvcc *m)
 {
     struct memtable_iter it = memtable_seek(&m->memtable, short_key_slice(&m->sweep.last));
-    struct short_key first;
     struct index_entry entry;
 
     /* A key that is written again and again must not keep the sweep to itself. */
     if (m->sweep.last.n && slice_eq(memtable_key(&it), short_key_slice(&m->sweep.last)))
         (void)memtable_next(&it, &entry);
-    if (memtable_key(&it).n == 0)
-        it = memtable_seek(&m->memtable, SLICE_EMPTY);
-    struct slice key = memtable_key(&it), last;
-    size_t moved = 0;
+    return memtable_key(&it).n ? it : memtable_seek(&m->memtable, SLICE_EMPTY);
+}
+
+/* Notes the uncached pages of the entries that the sweep takes next. */
+static void probe_sweep(struct mvcc *m, const struct table_reader *probe, size_t bytes)
+{
+    struct memtable_iter it = sweep_position(m);
+    struct index_entry entry;
+
+    for (size_t n = 0; memtable_key(&it).n && n < bytes; n += memtable_next(&it, &entry))
+        mvcc_index_probe(m, probe, memtable_key(&it), DB_REACH_KEY);
+}
+
+/* Moves the next entries to the table, at least one and until they have so many bytes. Returns
+ * -EWOULDBLOCK if it has stopped at an entry whose pages are not cached. */
+static int sweep(struct mvcc *m, const struct table_reader *r, size_t bytes,
+                 struct page_misses *misses)
+{
+    const struct table_reader probe = mvcc_probe_reader(m, misses);
+    const uint64_t missed = table_misses(&probe);
+    struct memtable_iter it = sweep_position(m);
+    struct slice key = memtable_key(&it), last = SLICE_EMPTY;
+    struct short_key first;
+    struct index_entry entry;
+    int rc = 0;
+
     short_key_set(&first, key);
-    do {
+    for (size_t moved = 0; rc >= 0 && key.n && moved < bytes; key = memtable_key(&it)) {
+        mvcc_index_probe(m, &probe, key, DB_REACH_KEY);
+        if (table_misses(&probe) != missed)
+            break;
         moved += memtable_next(&it, &entry);
-        const int rc = put_in_table(m, r, key, &entry);
-        if (rc < 0)
-            return rc;
+        rc = put_in_table(m, r, key, &entry);
         last = key;
-        key = memtable_key(&it);
-    } while (key.n && moved < bytes);
-    short_key_set(&m->sweep.last, last);
-    return forget(m, short_key_slice(&first), short_key_slice(&m->sweep.last));
+    }
+    if (rc >= 0 && last.n) {
+        short_key_set(&m->sweep.last, last);
+        rc = forget(m, short_key_slice(&first), short_key_slice(&m->sweep.last));
+    }
+    if (rc < 0 || table_misses(&probe) == missed)
+        return rc;
+    probe_sweep(m, &probe, bytes);
+    return -EWOULDBLOCK;
+}
+
+static bool exceeds(const struct mvcc *m, size_t limit)
+{
+    return memtable_bytes(&m->memtable) > limit || m->journal.bytes > JOURNAL_FACTOR * limit;
+}
+
+void mvcc_probe_upkeep(struct mvcc *m)
+{
+    if (!m->nonblocking || !exceeds(m, m->sweep.limit + m->sweep.limit / OVERDRAFT_DIVISOR))
+        return;
+    const struct table_reader probe = mvcc_probe_reader(m, &m->misses);
+    probe_sweep(m, &probe, MIN(m->sweep.postponed, (size_t)POSTPONED_BYTES_MAX));
 }
 
 int mvcc_index_put(struct mvcc *m, const struct table_reader *r, struct slice key,
@@ -78,15 +130,16 @@ int mvcc_index_put(struct mvcc *m, const struct table_reader *r, struct slice ke
         return put_in_table(m, r, key, entry);
     const struct slice record = memtable_put(&m->memtable, key, entry, was_live);
     const int rc = journal_put(&m->journal, m->db, &m->s.journal, record, entry->mod.main);
-    if (rc < 0 ||
-        (memtable_bytes(&m->memtable) <= s->limit && m->journal.bytes <= JOURNAL_FACTOR * s->limit))
+    if (rc < 0 || !exceeds(m, s->limit))
         return rc;
     s->owed += MOVED_FOR_A_BYTE * record.n;
     const size_t batch = MIN(s->limit, (size_t)MEMTABLE_LEAF_BYTES);
     if (s->owed < batch)
         return 0;
     s->owed = 0;
-    return sweep(m, r, batch);
+    const int swept = sweep(m, r, batch, &m->upkeep_misses);
+    s->postponed = swept == -EWOULDBLOCK ? s->postponed + batch : 0;
+    return swept == -EWOULDBLOCK ? 0 : swept;
 }
 
 int mvcc_index_del(struct mvcc *m, const struct table_reader *r, struct slice key)
@@ -128,6 +181,8 @@ int mvcc_drain_step(struct mvcc *m)
     const struct table_reader r = mvcc_reader(m);
 
     assert(!m->writing && !m->view);
-    const int rc = m->memtable.n ? sweep(m, &r, MEMTABLE_LEAF_BYTES) : 0;
+    if (!mvcc_may_write(m))
+        return -EWOULDBLOCK;
+    const int rc = m->memtable.n ? sweep(m, &r, MEMTABLE_LEAF_BYTES, &m->misses) : 0;
     return rc < 0 ? rc : m->memtable.n > 0;
 }

@@ -47,8 +47,9 @@ struct expansion {
 
 /* How entries move from the memtable to the table (mvcc_index.c). */
 struct sweep {
-    size_t limit; /* The memtable is full with more bytes than this. */
-    size_t owed;  /* So many bytes are due to be moved. */
+    size_t limit;     /* The memtable is full with more bytes than this. */
+    size_t owed;      /* So many bytes are due to be moved. */
+    size_t postponed; /* So many in a row were not moved, because their pages were not cached. */
     struct short_key last;
 };
 
@@ -74,6 +75,8 @@ struct mvcc {
     struct mvcc_stats stats_before; /* likewise */
     bool bounded;                   /* by mvcc_allow, to which the next two belong */
     uint64_t allowance, ranges_before;
+    bool nonblocking; /* See mvcc_set_nonblocking. */
+    struct page_misses misses, upkeep_misses;
     struct mvcc_state s;
     bool dirty; /* s differs from the record */
     struct err damage;
@@ -113,6 +116,7 @@ static inline struct table_reader mvcc_reader(struct mvcc *m)
                                  .e = &m->damage,
                                  .is_view = m->is_snapshot,
                                  .allowance = m->bounded ? &m->allowance : NULL,
+                                 .misses = m->bounded && m->nonblocking ? &m->misses : NULL,
                                  .memtable = &m->memtable,
                                  .tombstone = m->s.tombstone.rev ? &m->s.tombstone : NULL,
                                  .written = m->s.tombstone.rev && !m->s.tombstone.lease && !m->view
@@ -203,6 +207,17 @@ int mvcc_index_del(struct mvcc *m, const struct table_reader *r, struct slice ke
 /* Whether most of the journal is obsolete, and is kept only for entries of at most rev. Moving
  * those to the table frees it at the next commit. */
 bool mvcc_journal_is_stale(const struct mvcc *m, int64_t rev);
+
+/* Returns a reader without an allowance. If the store is nonblocking, it notes its misses there. */
+struct table_reader mvcc_probe_reader(struct mvcc *m, struct page_misses *misses);
+/* These note the uncached pages of mvcc_write_version, of mvcc_uncover, and of a change in the
+ * index's table. */
+void mvcc_probe_version(struct mvcc *m, const struct table_reader *r, struct slice key,
+                        const struct index_entry *old);
+void mvcc_probe_uncover(struct mvcc *m, const struct table_reader *r, struct slice key,
+                        const struct index_entry *old);
+void mvcc_index_probe(struct mvcc *m, const struct table_reader *r, struct slice key,
+                      enum db_reach reach);
 
 void expansion_init(struct expansion *x);
 void expansion_deinit(struct expansion *x);

@@ -148,17 +148,17 @@ static int load_key(const struct table_reader *r, struct slice key, struct slice
 
 bool mvcc_lease_has(struct mvcc *m, int64_t id, uint64_t keys)
 {
-    const struct table_reader r = mvcc_reader(m);
+    const struct table_reader r = mvcc_probe_reader(m, &m->misses);
     __attribute__((cleanup(close_cursor))) MDB_cursor *c = NULL;
     uint8_t raw[LEASE_ID_BYTES], sought[LEASE_ID_BYTES];
     const struct slice prefix = lease_id(id, raw);
     MDB_val k = {lease_id(id, sought).n, sought}, v;
 
     assert(!r.tombstone);
-    if (!r.txn || mdb_cursor_open(r.txn, db_dbi(m->db, DB_LEASE_KEY), &c) != 0)
+    if (!r.txn || table_cursor(&r, DB_LEASE_KEY, &c) != 0)
         return false;
     for (uint64_t n = 0; n < keys; n++)
-        if (mdb_cursor_get(c, &k, &v, n ? MDB_NEXT : MDB_SET_RANGE) != 0 ||
+        if (table_move(&r, DB_LEASE_KEY, c, &k, &v, n ? MDB_NEXT : MDB_SET_RANGE) != 0 ||
             !slice_starts(slice_of(k.mv_data, k.mv_size), prefix))
             return false;
     return true;
@@ -176,10 +176,10 @@ int mvcc_lease_keys(struct mvcc *m, int64_t id, struct arena *a, struct slice **
 
     if (!r.txn)
         return -EIO;
-    int rc = mdb_cursor_open(r.txn, db_dbi(m->db, DB_LEASE_KEY), &c);
+    int rc = table_cursor(&r, DB_LEASE_KEY, &c);
     if (!rc)
-        rc = mdb_cursor_get(c, &k, &v, MDB_SET_RANGE);
-    for (; !rc; rc = mdb_cursor_get(c, &k, &v, MDB_NEXT)) {
+        rc = table_move(&r, DB_LEASE_KEY, c, &k, &v, MDB_SET_RANGE);
+    for (; !rc; rc = table_move(&r, DB_LEASE_KEY, c, &k, &v, MDB_NEXT)) {
         struct slice key = slice_of(k.mv_data, k.mv_size);
         if (!slice_starts(key, prefix))
             break;

@@ -124,6 +124,7 @@ struct collect {
     int64_t count;
     int64_t known;   /* the count, if no walk is needed for it, or -1 */
     uint64_t walked; /* keys looked at */
+    int64_t missed;  /* So many of them need pages that are not cached. */
 };
 
 static bool has_filters(const struct mvcc_range *q)
@@ -233,7 +234,12 @@ static void sort(struct collect *c)
 static int visit(void *ctx, struct slice key, const struct index_entry *entry)
 {
     struct collect *c = ctx;
+    const uint64_t misses = table_misses(&c->r);
     int rc = collect_key(c, key, entry);
+
+    /* The result is lost, but the walk goes on to find more of the pages that it needs. */
+    if (table_misses(&c->r) != misses)
+        return ++c->missed == PAGE_MISSES_AHEAD || c->missed + (int64_t)c->n == c->fetch_max;
 
     /* The first few of a large folder need no memory for all of it. */
     if (c->sorted && c->q->limit > 0 && c->n > SORT_SPARE &&
@@ -361,7 +367,7 @@ int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
         rc = mvcc_walk(&c.r, q->key, q->end, c.is_now, visit, &c);
     m->stats.walked += c.walked;
     if (rc == 0)
-        rc = finish(&c, ret);
+        rc = c.missed ? -EWOULDBLOCK : finish(&c, ret);
     /* Not within a write: its revision is not finished. */
     if (rc == 0 && q->end.n && !m->writing && !q->chunk_bytes)
         keep_counts(m, &c, ret);

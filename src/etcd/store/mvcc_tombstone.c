@@ -132,6 +132,16 @@ static int write_tombstone(struct mvcc *m, struct slice key, const struct index_
     return mvcc_write_version(m, &r, old, &rec);
 }
 
+static void probe_tombstone(struct mvcc *m, const struct table_reader *probe, struct slice key,
+                            const struct index_entry *old, uint32_t sub)
+{
+    struct table_reader r = *probe;
+
+    r.compact_rev = m->s.tombstone.compact_rev;
+    mvcc_probe_version(m, &r, key, old);
+    history_probe(&r, (struct rev){m->s.tombstone.rev, sub}, DB_REACH_KEY);
+}
+
 struct covered {
     struct slice key; /* It lies in the step's arena. */
     struct index_entry entry;
@@ -187,6 +197,10 @@ static int take_step(struct mvcc *m, struct step *s)
     struct expansion *x = &m->expansion;
     int rc = mvcc_walk(s->r, cursor(m), short_key_slice(&m->s.tombstone.end), false, gather, s);
 
+    for (size_t i = 0; s->r->misses && i < s->n; i++)
+        probe_tombstone(m, s->r, s->found[i].key, &s->found[i].entry, s->found[i].sub);
+    if (rc == 0 && table_misses(s->r))
+        return -EWOULDBLOCK;
     for (size_t i = 0; rc == 0 && i < s->n; i++)
         rc = write_tombstone(m, s->found[i].key, &s->found[i].entry, s->found[i].sub);
     if (rc < 0)
@@ -205,12 +219,15 @@ static int take_step(struct mvcc *m, struct step *s)
 
 int mvcc_expand_step(struct mvcc *m, size_t max_keys)
 {
-    const struct table_reader r = mvcc_reader(m);
+    /* A put that has to finish the expansion cannot be tried again. */
+    const struct table_reader r = mvcc_probe_reader(m, m->writing ? NULL : &m->misses);
     struct step s = {.r = &r, .budget = max_keys * PASSED_FOR_A_KEY, .sub = m->expansion.sub};
 
     assert(!m->view && !m->bounded && max_keys > 0);
     if (!mvcc_expanding(m))
         return 0;
+    if (r.misses && mvcc_may_write(m))
+        mvcc_probe_upkeep(m);
     arena_init(&s.arena, SIZE_MAX); /* The budget bounds it. */
     const int rc = take_step(m, &s);
     arena_deinit(&s.arena);
@@ -245,7 +262,7 @@ static int rank_of(struct mvcc *m, const struct table_reader *r, struct slice ke
 {
     struct expansion *x = &m->expansion;
     const struct slice last = short_key_slice(&x->ranked);
-    const bool from_last = slice_cmp(cursor(m), last) < 0 && slice_cmp(last, key) < 0;
+    const bool from_last = slice_cmp(cursor(m), last) < 0 && slice_cmp(last, key) <= 0;
     const struct slice from = from_last ? last : cursor(m);
     struct blocks_sum sum = {0};
     int64_t gained = 0;
@@ -255,9 +272,23 @@ static int rank_of(struct mvcc *m, const struct table_reader *r, struct slice ke
         rc = merged_count(r, from, key, true, &sum);
         gained = memtable_sum(&x->written, from, key).gained;
     }
+    if (rc < 0)
+        return rc;
     *ret = x->rank = (from_last ? x->rank : x->sub) + (uint32_t)(sum.live - (uint64_t)gained);
     short_key_set(&x->ranked, key);
-    return MIN(rc, 0);
+    return 0;
+}
+
+void mvcc_probe_uncover(struct mvcc *m, const struct table_reader *r, struct slice key,
+                        const struct index_entry *old)
+{
+    uint32_t sub;
+
+    if (!r->written || key.n > INDEX_KEY_INLINE_MAX ||
+        !range_tombstone_covers(r->tombstone, key, old))
+        return;
+    if (rank_of(m, r, key, &sub) == 0)
+        probe_tombstone(m, r, key, old, sub);
 }
 
 int mvcc_uncover(struct mvcc *m, struct slice key)

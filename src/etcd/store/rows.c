@@ -75,13 +75,13 @@ static int move(struct rows_iter *it, struct slice key, MDB_cursor_op op, uint64
         return 0;
     if (!it->r->txn)
         return -EIO;
-    int rc = it->cursor ? 0 : mdb_cursor_open(it->r->txn, db_dbi(it->r->db, DB_V2), &it->cursor);
+    int rc = it->cursor ? 0 : table_cursor(it->r, DB_V2, &it->cursor);
     if (rc == 0)
-        rc = mdb_cursor_get(it->cursor, &k, &v, op);
+        rc = table_move(it->r, DB_V2, it->cursor, &k, &v, op);
     if (rc == MDB_NOTFOUND)
         return 0;
     if (rc)
-        return err_set(it->r->e, db_error(rc), "table v2: a page of the file is wrong");
+        return table_failed(it->r, DB_V2, rc);
     it->key = slice_of(k.mv_data, k.mv_size);
     rc = table_spend(it->r, steps + v.mv_size / TABLE_STEP_BYTES);
     if (rc == 0)

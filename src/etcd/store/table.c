@@ -6,7 +6,8 @@
 
 #include "base/crc32c.h"
 
-#define KEY_SHOWN_MAX 48 /* bytes of a key in a message; keys may be a megabyte */
+#define KEY_SHOWN_MAX    48         /* bytes of a key in a message; keys may be a megabyte */
+#define READ_AHEAD_BYTES (1u << 20) /* A cloud volume reads so much in 8 ms. */
 
 uint32_t table_crc(struct slice key, struct slice payload)
 {
@@ -75,6 +76,79 @@ int table_open(enum db_table t, struct slice key, struct slice value, struct sli
     return 0;
 }
 
+static bool is_cached(const struct table_reader *r, enum db_table t, struct slice key,
+                      enum db_reach reach)
+{
+    return !r->misses || db_key_is_cached(r->db, t, key, reach, r->misses);
+}
+
+int table_find(const struct table_reader *r, enum db_table t, struct slice key, struct slice *ret)
+{
+    if (!is_cached(r, t, key, DB_REACH_KEY))
+        return -EWOULDBLOCK;
+    const int rc = db_get_in(r->db, r->txn, t, key, ret);
+    return rc == 0 && r->misses && !db_value_is_cached(r->db, *ret, r->misses) ? -EWOULDBLOCK : rc;
+}
+
+void table_probe(const struct table_reader *r, enum db_table t, struct slice key,
+                 enum db_reach reach)
+{
+    const bool has_large_values = t == DB_HISTORY || t == DB_JOURNAL || t == DB_V2;
+    struct slice value;
+
+    if (r->misses && is_cached(r, t, key, reach) && has_large_values)
+        (void)table_find(r, t, key, &value);
+}
+
+int table_cursor(const struct table_reader *r, enum db_table t, MDB_cursor **ret)
+{
+    if (!r->txn)
+        return EIO;
+    return is_cached(r, t, SLICE_EMPTY, DB_REACH_TABLE)
+               ? mdb_cursor_open(r->txn, db_dbi(r->db, t), ret)
+               : EWOULDBLOCK;
+}
+
+static int move_if_cached(const struct table_reader *r, enum db_table t, MDB_cursor *c,
+                          MDB_val *key, MDB_val *value, MDB_cursor_op op)
+{
+    struct slice from = op == MDB_LAST ? DB_LAST_KEY : SLICE_EMPTY;
+
+    if (op == MDB_SET || op == MDB_SET_RANGE ||
+        (op != MDB_FIRST && op != MDB_LAST && mdb_cursor_get(c, key, NULL, MDB_GET_CURRENT) == 0))
+        from = slice_of(key->mv_data, key->mv_size);
+    return is_cached(r, t, from, op == MDB_NEXT ? DB_REACH_SCAN : DB_REACH_NEIGHBORS)
+               ? mdb_cursor_get(c, key, value, op)
+               : EWOULDBLOCK;
+}
+
+int table_move(const struct table_reader *r, enum db_table t, MDB_cursor *c, MDB_val *key,
+               MDB_val *value, MDB_cursor_op op)
+{
+    if (!r->misses)
+        return mdb_cursor_get(c, key, value, op);
+    const int rc = move_if_cached(r, t, c, key, value, op);
+    if (rc || db_value_is_cached(r->db, slice_of(value->mv_data, value->mv_size), r->misses))
+        return rc;
+    /* A scan will need the next values too. */
+    size_t bytes = value->mv_size;
+    for (int i = 1; i < PAGE_MISSES_AHEAD && bytes < READ_AHEAD_BYTES &&
+                    move_if_cached(r, t, c, key, value, MDB_NEXT) == 0;
+         i++) {
+        (void)db_value_is_cached(r->db, slice_of(value->mv_data, value->mv_size), r->misses);
+        bytes += value->mv_size;
+    }
+    return EWOULDBLOCK;
+}
+
+int table_failed(const struct table_reader *r, enum db_table t, int mdb_rc)
+{
+    return mdb_rc == EWOULDBLOCK
+               ? -EWOULDBLOCK
+               : err_set(r->e, db_error(mdb_rc), "table %s: a page of the file is wrong",
+                         db_table_name(t));
+}
+
 int table_get(const struct table_reader *r, enum db_table t, struct slice key,
               struct slice *ret_payload, uint32_t *ret_crc)
 {
@@ -82,7 +156,7 @@ int table_get(const struct table_reader *r, enum db_table t, struct slice key,
     int rc = table_spend(r, TABLE_SEEK_STEPS);
 
     if (rc == 0)
-        rc = db_get_in(r->db, r->txn, t, key, &value);
+        rc = table_find(r, t, key, &value);
     if (rc == ERR_DATA_DAMAGED)
         return table_damaged(r->e, t, key, "a page of the file is wrong");
     if (rc < 0)
@@ -159,8 +233,8 @@ int table_each(const struct table_reader *r, enum db_table t,
 
     if (!r->txn)
         return -EIO;
-    int rc = mdb_cursor_open(r->txn, db_dbi(r->db, t), &c);
-    while (!rc && !(rc = mdb_cursor_get(c, &k, &v, MDB_NEXT))) {
+    int rc = table_cursor(r, t, &c);
+    while (!rc && !(rc = table_move(r, t, c, &k, &v, MDB_NEXT))) {
         struct slice key = slice_of(k.mv_data, k.mv_size), payload;
         uint32_t crc;
         int our = table_open(t, key, slice_of(v.mv_data, v.mv_size), &payload, &crc, r->e);
@@ -174,8 +248,7 @@ int table_each(const struct table_reader *r, enum db_table t,
         sum.sum += crc;
     }
     if (rc != MDB_NOTFOUND)
-        return err_set(r->e, db_error(rc), "table %s: a page of the file is wrong",
-                       db_table_name(t));
+        return table_failed(r, t, rc);
     if (ret_sum)
         *ret_sum = sum;
     return 0;

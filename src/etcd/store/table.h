@@ -11,7 +11,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
-#include "etcd/store/db.h"
+#include "etcd/store/db_cache.h"
 
 #define TABLE_HEAD 4 /* bytes of the checksum before the payload */
 
@@ -27,6 +27,8 @@ struct table_reader {
     const struct range_tombstone *tombstone; /* It may be NULL if there is none. */
     const struct memtable
         *written; /* Unless it is NULL, only these keys of its range can be live. */
+    /* Unless this is NULL, a read of uncached pages adds them here and fails with -EWOULDBLOCK. */
+    struct page_misses *misses;
 };
 
 /* A step is the way to the next small record, about 0.1 us. */
@@ -41,6 +43,24 @@ static inline int table_spend(const struct table_reader *r, uint64_t steps)
         *r->allowance -= steps;
     return r->is_view && db_views_stopped(r->db) ? ERR_STOPPED : 0;
 }
+
+/* Returns how often the reader has missed pages. */
+static inline uint64_t table_misses(const struct table_reader *r)
+{
+    return r->misses ? r->misses->count : 0;
+}
+/* Notes the uncached pages that a read or a change of the record would touch, with its value's. */
+void table_probe(const struct table_reader *r, enum db_table t, struct slice key,
+                 enum db_reach reach);
+/* As db_get_in, or -EWOULDBLOCK. */
+int table_find(const struct table_reader *r, enum db_table t, struct slice key, struct slice *ret);
+/* These are mdb_cursor_open and mdb_cursor_get, and return LMDB's codes. After EWOULDBLOCK, the
+ * cursor's position is undefined. */
+int table_cursor(const struct table_reader *r, enum db_table t, MDB_cursor **ret);
+int table_move(const struct table_reader *r, enum db_table t, MDB_cursor *c, MDB_val *key,
+               MDB_val *value, MDB_cursor_op op);
+/* Returns such a code as ours, and describes damage in r->e. */
+int table_failed(const struct table_reader *r, enum db_table t, int mdb_rc);
 
 struct table_sum {
     uint64_t count;

@@ -1,0 +1,153 @@
+#include "etcd/store/page_cache.h"
+
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+
+#include <errno.h>
+#include <fcntl.h>
+
+#define GROUP_PAGES 64    /* One call asks about so many pages, in about 2 us. */
+#define GROUPS      16384 /* Answers are kept for 4 GiB of pages of 4 KiB, in 256 KiB. */
+/* If so many expired answers of one tick all prove to be still right, the kernel is not evicting
+ * the file, and the others are trusted too. This bounds the cost for a store that fits in memory.
+ */
+#define RECHECKS_MAX  128
+#define RUN_PAGES_MAX 64 /* Neighbouring misses are joined up to this length. */
+/* A fetch has at most so many reads in the disk's queue, where other reads wait behind them. */
+#define QUEUE_DEPTH 8
+
+struct group {
+    uint64_t cached; /* It has a bit for each page. */
+    uint32_t number, tick;
+};
+
+struct page_cache {
+    uintptr_t map;
+    uint64_t pages;
+    unsigned page_shift;
+    uint32_t tick;
+    uint32_t evicted_tick; /* An eviction was last noticed then. */
+    unsigned rechecks;
+    struct group groups[GROUPS];
+};
+
+void page_misses_add(struct page_misses *m, struct page_run run)
+{
+    m->count++;
+    for (struct page_run *r = m->runs; r < m->runs + m->n; r++) {
+        const uint64_t end = r->first + r->n;
+        if (run.first >= r->first && run.first + run.n <= end)
+            return;
+        if (run.first == end && r->n + run.n <= RUN_PAGES_MAX) {
+            r->n += run.n;
+            return;
+        }
+    }
+    if (m->n < PAGE_MISSES_MAX)
+        m->runs[m->n++] = run;
+}
+
+/* systemd's set @system-service lacks mincore, and its filters kill by default. */
+bool page_cache_is_supported(void)
+{
+    unsigned char unused;
+    int status = -1;
+
+    if (prctl(PR_GET_SECCOMP) <= 0)
+        return true;
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(prctl(PR_SET_DUMPABLE, 0) < 0 || mincore(NULL, 0, &unused) < 0);
+    while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
+        ;
+    return status == 0;
+}
+
+struct page_cache *page_cache_new(uintptr_t map, uint64_t map_bytes)
+{
+    struct page_cache *c = xcalloc(1, sizeof *c);
+
+    c->map = map;
+    c->page_shift = (unsigned)__builtin_ctz((unsigned)getpagesize());
+    c->pages = map_bytes >> c->page_shift;
+    return c;
+}
+
+void page_cache_tick(struct page_cache *c)
+{
+    c->tick++;
+    c->rechecks = 0;
+}
+
+/* Without an answer the pages count as cached, so that the work goes on and at worst waits. */
+static uint64_t ask_kernel(const struct page_cache *c, uint64_t first)
+{
+    const size_t n = MIN(c->pages - first, (uint64_t)GROUP_PAGES);
+    unsigned char states[GROUP_PAGES];
+    uint64_t absent = 0;
+
+    if (mincore((void *)(c->map + (first << c->page_shift)), n << c->page_shift, states) == 0)
+        for (size_t i = 0; i < n; i++)
+            absent |= (uint64_t)!(states[i] & 1) << i;
+    return ~absent;
+}
+
+static bool is_trusted(const struct page_cache *c, const struct group *g)
+{
+    return g->tick == c->tick || (c->rechecks >= RECHECKS_MAX && g->tick > c->evicted_tick);
+}
+
+static bool has_page(struct page_cache *c, uint64_t page)
+{
+    const uint32_t number = (uint32_t)(page / GROUP_PAGES);
+    const uint64_t bit = 1ULL << page % GROUP_PAGES;
+    struct group *g = &c->groups[number % GROUPS];
+    const uint64_t before = g->number == number ? g->cached : 0;
+
+    if ((before & bit) && is_trusted(c, g))
+        return true;
+    *g = (struct group){ask_kernel(c, page - page % GROUP_PAGES), number, c->tick};
+    c->rechecks += (before & bit) != 0;
+    if (before & ~g->cached)
+        c->evicted_tick = c->tick;
+    return g->cached & bit;
+}
+
+bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t bytes, struct page_misses *io)
+{
+    for (uint64_t page = offset >> c->page_shift; page << c->page_shift < offset + bytes; page++) {
+        if (!has_page(c, page)) {
+            const uint64_t last = (offset + bytes - 1) >> c->page_shift;
+            page_misses_add(io, (struct page_run){page, last - page + 1});
+            return false;
+        }
+    }
+    return true;
+}
+
+/* It uses a mapping, because read(2) bypasses the page cache on ZFS. */
+static int wait_for(int fd, off_t offset, size_t bytes)
+{
+    void *map = mmap(NULL, bytes, PROT_READ, MAP_SHARED, fd, offset);
+
+    if (map == MAP_FAILED)
+        return -errno;
+    const int r = madvise(map, bytes, MADV_POPULATE_READ) < 0 ? -errno : 0;
+    munmap(map, bytes);
+    return r == -EFAULT ? -EIO : r;
+}
+
+int page_cache_fetch(int fd, const struct page_run *runs, size_t n)
+{
+    const uint64_t size = (uint64_t)getpagesize();
+    int r = 0;
+
+    for (size_t i = 0, asked = 0; r == 0 && i < n; i++) {
+        for (; asked < MIN(n, i + QUEUE_DEPTH); asked++)
+            (void)posix_fadvise(fd, (off_t)(runs[asked].first * size),
+                                (off_t)(runs[asked].n * size), POSIX_FADV_WILLNEED);
+        r = wait_for(fd, (off_t)(runs[i].first * size), runs[i].n * size);
+    }
+    return r;
+}
