@@ -3,6 +3,7 @@ import ctypes
 import os
 import pathlib
 import random
+import signal
 
 import pytest
 
@@ -30,9 +31,12 @@ def evict(server):
     with open(os.pidfd_open(pid)) as process, path.open() as file:
         os.fsync(file.fileno())
         span = (ctypes.c_size_t * 2)(int(line.split("-")[0], 16), path.stat().st_size)
-        if ctypes.CDLL(None).syscall(SYS_PROCESS_MADVISE, process.fileno(), span, ctypes.c_size_t(1), MADV_PAGEOUT, 0) < 0:
-            pytest.skip("evicting another process's pages needs CAP_SYS_NICE")
+        server.process.send_signal(signal.SIGSTOP)  # Otherwise it could ask about a page just before that is evicted.
+        result = ctypes.CDLL(None).syscall(SYS_PROCESS_MADVISE, process.fileno(), span, ctypes.c_size_t(1), MADV_PAGEOUT, 0)
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        server.process.send_signal(signal.SIGCONT)
+    if result < 0:
+        pytest.skip("evicting another process's pages needs CAP_SYS_NICE")
     until(lambda: metric(server, "stead_page_fetches_total") > before)
 
 

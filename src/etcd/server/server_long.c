@@ -105,7 +105,7 @@ static void after(void *arg, int code)
 /* A commit is synced, which slows the log's syncs: it is spared where the last one will do. */
 static bool take_snapshot(struct server *s, struct long_read *r)
 {
-    if (s->large.aside)
+    if (s->large.aside || !server_may_write(s))
         return false;
     if (r->key.n && mvcc_snapshot_range(s->mvcc, r->key, r->end, &r->store) == 0)
         return true;

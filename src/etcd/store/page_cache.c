@@ -107,10 +107,11 @@ static bool has_page(struct page_cache *c, uint64_t page)
 
     if ((before & bit) && is_trusted(c, g))
         return true;
-    *g = (struct group){ask_kernel(c, page - page % GROUP_PAGES), number, c->tick};
+    const uint64_t cached = ask_kernel(c, page - page % GROUP_PAGES);
     c->rechecks += (before & bit) != 0;
-    if (before & ~g->cached)
-        c->evicted_tick = c->tick;
+    if (before & ~cached) /* Other pages have probably gone too, so all answers expire. */
+        c->evicted_tick = c->tick++;
+    *g = (struct group){cached, number, c->tick};
     return g->cached & bit;
 }
 
