@@ -126,7 +126,9 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
     if (!also_large && s->started) {
         const bool is_large = apply_takes_long(s->mvcc, req, s->machine->large_keys);
         x.tombstones = is_large && !s->stopping && server_may_tombstone(s, req);
-        mvcc_probe_upkeep(s->mvcc);
+        const int r = mvcc_make_room(s->mvcc);
+        if (r < 0 && r != -EWOULDBLOCK)
+            server_die_of_store(s, r);
         if (mvcc_misses(s->mvcc)->n || is_large != x.tombstones) {
             s->large.missed = *mvcc_misses(s->mvcc);
             return false;

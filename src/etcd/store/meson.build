@@ -9,7 +9,7 @@ lib_etcd_store = static_library('etcd_store',
   include_directories: inc, dependencies: [dep_etcd_file, dep_lmdb, dep_ssl])
 dep_etcd_store = declare_dependency(link_with: lib_etcd_store, dependencies: [dep_etcd_file, dep_lmdb, dep_ssl])
 
-foreach name : ['db', 'db_defrag', 'db_own', 'db_pages', 'free_list', 'index', 'memtable', 'mvcc', 'mvcc_check', 'mvcc_count', 'mvcc_freeze', 'mvcc_hash', 'mvcc_import', 'mvcc_model', 'spill']
+foreach name : ['db', 'db_cache', 'db_defrag', 'db_own', 'db_pages', 'free_list', 'index', 'memtable', 'mvcc', 'mvcc_check', 'mvcc_count', 'mvcc_freeze', 'mvcc_hash', 'mvcc_import', 'mvcc_model', 'spill']
   unit_tests += [['etcd', name, files('test_' + name + '.c'), dep_etcd_store]]
 endforeach
 fuzz_targets += [['etcd', 'journal', files('fuzz_journal.c'), dep_etcd_store]]

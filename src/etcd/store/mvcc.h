@@ -124,8 +124,9 @@ void mvcc_probe_read(struct mvcc *m, struct slice key);
 void mvcc_probe_write(struct mvcc *m, struct slice key, int64_t lease);
 void mvcc_probe_lease(struct mvcc *m, int64_t id);
 void mvcc_probe_tombstone(struct mvcc *m, struct slice key, struct slice end);
-/* Does the same for the memtable's upkeep, once that can be put off no longer. */
-void mvcc_probe_upkeep(struct mvcc *m);
+/* Before a write: does the memtable's upkeep that can be put off no longer. Returns 0, a failure,
+ * or -EWOULDBLOCK after adding to mvcc_misses. */
+int mvcc_make_room(struct mvcc *m);
 
 /* --- writes ---
  * begin; any number of put and delete; end. Reads in between see the writes. All of one begin/end

@@ -13,10 +13,8 @@
 /* A record of the table takes about so many bytes, with its share of the unused room in its page.
  */
 #define RECORD_BYTES 128
-/* While the sweep waits for pages, the memtable may exceed its limit by a quarter. Then writes
- * wait too, for the pages of as many entries as the largest write on the event loop adds. */
-#define OVERDRAFT_DIVISOR   4
-#define POSTPONED_BYTES_MAX (256u << 10)
+/* While the sweep waits for pages, the memtable may exceed its limit by a quarter. */
+#define OVERDRAFT_DIVISOR 4
 
 void mvcc_set_memtable_limit(struct mvcc *m, size_t bytes)
 {
@@ -108,17 +106,17 @@ static int sweep(struct mvcc *m, const struct table_reader *r, size_t bytes,
     return -EWOULDBLOCK;
 }
 
-static bool exceeds(const struct mvcc *m, size_t limit)
+int mvcc_make_room(struct mvcc *m)
 {
-    return memtable_bytes(&m->memtable) > limit || m->journal.bytes > JOURNAL_FACTOR * limit;
-}
+    const size_t most =
+        m->sweep.limit + MAX(m->sweep.limit / OVERDRAFT_DIVISOR, (size_t)MEMTABLE_LEAF_BYTES);
+    int rc = 0;
 
-void mvcc_probe_upkeep(struct mvcc *m)
-{
-    if (!m->nonblocking || !exceeds(m, m->sweep.limit + m->sweep.limit / OVERDRAFT_DIVISOR))
-        return;
-    const struct table_reader probe = mvcc_probe_reader(m, &m->misses);
-    probe_sweep(m, &probe, MIN(m->sweep.postponed, (size_t)POSTPONED_BYTES_MAX));
+    while (rc == 0 && m->nonblocking && memtable_bytes(&m->memtable) > most) {
+        const struct table_reader r = mvcc_reader(m);
+        rc = sweep(m, &r, MEMTABLE_LEAF_BYTES, &m->misses);
+    }
+    return rc;
 }
 
 int mvcc_index_put(struct mvcc *m, const struct table_reader *r, struct slice key,
@@ -130,7 +128,8 @@ int mvcc_index_put(struct mvcc *m, const struct table_reader *r, struct slice ke
         return put_in_table(m, r, key, entry);
     const struct slice record = memtable_put(&m->memtable, key, entry, was_live);
     const int rc = journal_put(&m->journal, m->db, &m->s.journal, record, entry->mod.main);
-    if (rc < 0 || !exceeds(m, s->limit))
+    if (rc < 0 ||
+        (memtable_bytes(&m->memtable) <= s->limit && m->journal.bytes <= JOURNAL_FACTOR * s->limit))
         return rc;
     s->owed += MOVED_FOR_A_BYTE * record.n;
     const size_t batch = MIN(s->limit, (size_t)MEMTABLE_LEAF_BYTES);
@@ -138,7 +137,6 @@ int mvcc_index_put(struct mvcc *m, const struct table_reader *r, struct slice ke
         return 0;
     s->owed = 0;
     const int swept = sweep(m, r, batch, &m->upkeep_misses);
-    s->postponed = swept == -EWOULDBLOCK ? s->postponed + batch : 0;
     return swept == -EWOULDBLOCK ? 0 : swept;
 }
 

@@ -47,9 +47,8 @@ struct expansion {
 
 /* How entries move from the memtable to the table (mvcc_index.c). */
 struct sweep {
-    size_t limit;     /* The memtable is full with more bytes than this. */
-    size_t owed;      /* So many bytes are due to be moved. */
-    size_t postponed; /* So many in a row were not moved, because their pages were not cached. */
+    size_t limit; /* The memtable is full with more bytes than this. */
+    size_t owed;  /* So many bytes are due to be moved. */
     struct short_key last;
 };
 

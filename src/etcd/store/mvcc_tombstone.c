@@ -226,10 +226,11 @@ int mvcc_expand_step(struct mvcc *m, size_t max_keys)
     assert(!m->view && !m->bounded && max_keys > 0);
     if (!mvcc_expanding(m))
         return 0;
-    if (r.misses && mvcc_may_write(m))
-        mvcc_probe_upkeep(m);
+    int rc = !r.misses ? 0 : mvcc_may_write(m) ? mvcc_make_room(m) : -EWOULDBLOCK;
+    if (rc < 0)
+        return rc;
     arena_init(&s.arena, SIZE_MAX); /* The budget bounds it. */
-    const int rc = take_step(m, &s);
+    rc = take_step(m, &s);
     arena_deinit(&s.arena);
     return rc;
 }
