@@ -177,6 +177,44 @@ static void the_real_segment_takes_the_largest_frame(void **state)
     drop_log(dir);
 }
 
+static ssize_t count_zeros(void *zeros, int fd, const void *p, size_t n, off_t offset)
+{
+    *(size_t *)zeros += wal_is_zero(p, n) ? n : 0;
+    return wal_io_system.pwrite(NULL, fd, p, n, offset);
+}
+
+static int skip_sync(void *ctx, int fd)
+{
+    return 0;
+}
+
+static void zeros_are_written_ahead_only_of_a_long_run_of_small_frames(void **state)
+{
+    char *dir = test_dir("wal-zeros");
+    struct wal_io io = wal_io_system;
+    const struct wal_conf conf = {.io = &io, .segment_bytes = WAL_SEGMENT_BYTES};
+    struct wal_recovered rec;
+    struct got got = {0};
+    struct wal *w;
+    size_t zeros = 0;
+
+    io.pwrite = count_zeros;
+    io.sync = skip_sync;
+    io.ctx = &zeros;
+    assert_int_equal(wal_create(dir, &test_meta, NULL), 0);
+    assert_int_equal(wal_open_conf(dir, 0, take, &got, &conf, &rec, &w, NULL), 0);
+    write_hard_state(w, 1, 0, 0);
+    zeros = 0;
+    for (uint64_t i = 1; i <= 300; i++)
+        write_entries(w, 1, i, i, i % 100 == 1 ? WAL_SMALL_FRAME_BYTES : 1000);
+    assert_int_equal(zeros, 0);
+    for (uint64_t i = 301; i <= 300 + WAL_SMALL_FRAME_RUN; i++)
+        write_entries(w, 1, i, i, 1000);
+    assert_int_equal(zeros, WAL_ZEROS_AHEAD_BYTES);
+    wal_close(w);
+    drop_log(dir);
+}
+
 static void everything_comes_back_over_many_segments_and_restarts(void **state)
 {
     char *dir = new_log("wal-many");
@@ -587,6 +625,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_log_is_empty_and_made_once),
         cmocka_unit_test(the_real_segment_takes_the_largest_frame),
+        cmocka_unit_test(zeros_are_written_ahead_only_of_a_long_run_of_small_frames),
         cmocka_unit_test(everything_comes_back_over_many_segments_and_restarts),
         cmocka_unit_test(a_rewritten_tail_is_given_out_once),
         cmocka_unit_test(a_snapshot_from_elsewhere_replaces_the_log),

@@ -20,10 +20,10 @@ struct wal {
     /* The newest segment; writer's thread. */
     int fd;
     struct wal_segment_head head;
-    uint64_t offset;       /* where the next frame goes */
-    uint64_t sequence;     /* the number it gets */
-    uint64_t zeros_end;    /* Zeros were written ahead of the frames up to this offset. */
-    uint64_t small_frames; /* How many of the last frames in a row were small. */
+    uint64_t offset;      /* where the next frame goes */
+    uint64_t sequence;    /* the number it gets */
+    uint64_t zeros_end;   /* Zeros were written ahead of the frames up to this offset. */
+    unsigned zeros_pause; /* So many small frames have to pass before more are written. */
     struct wal_state state;
     struct wal_segment *segments; /* oldest first; the last is the newest */
     size_t nsegments;
@@ -293,8 +293,11 @@ static int write_zeros_ahead(struct wal *w, size_t n)
 {
     const uint64_t end = w->offset + n;
 
-    w->small_frames = n < WAL_SMALL_FRAME_BYTES ? w->small_frames + 1 : 0;
-    if (w->small_frames < WAL_SMALL_FRAME_RUN || end <= w->zeros_end)
+    if (n >= WAL_SMALL_FRAME_BYTES)
+        w->zeros_pause = WAL_SMALL_FRAME_RUN;
+    else if (w->zeros_pause)
+        w->zeros_pause--;
+    if (w->zeros_pause || end <= w->zeros_end)
         return 0;
     w->zeros_end = MIN(end + WAL_ZEROS_AHEAD_BYTES, (uint64_t)w->head.segment_bytes);
     const int r = wal_write_zeros(w->conf.io, w->fd, end, w->zeros_end);

@@ -24,10 +24,12 @@
 #define WAL_SEGMENT_BYTES_MAX (256u * 1024 * 1024) /* read whole at open: bounds that memory */
 #define WAL_NAME_MAX          40                   /* "%016x-%016x.wal" and a NUL: 38 */
 /* The first write to an allocated block makes the sync write the file system's metadata too, which
- * is some blocks more and a second wait for the disk. That matters only for small frames, so after
- * a run of them zeros are written ahead, for many frames at once. Large frames are written once. */
+ * is some blocks more and a second wait for the disk. That matters only for small frames, so for
+ * them zeros are written ahead, for many frames at once. Many writers at a time produce a mix of
+ * large frames and dozens of small ones, where zeros would only double the bytes. So after a large
+ * frame, it takes a long run of small ones before zeros are written again. */
 #define WAL_SMALL_FRAME_BYTES (32u * 1024)
-#define WAL_SMALL_FRAME_RUN   16u
+#define WAL_SMALL_FRAME_RUN   256u
 #define WAL_ZEROS_AHEAD_BYTES (256u * 1024)
 #define WAL_SPARE             "spare"
 #define WAL_SPARE_TMP         "spare.tmp"
