@@ -9,6 +9,10 @@
  */
 #include "raft/raft_internal.h"
 
+/* Entries that no member is known to lack get only this part of tail_bytes_max. They serve the next
+ * leader, whose followers are usually a batch or two behind. The rest is on the disk. */
+#define UNNEEDED_TAIL_DIVISOR 16
+
 /* A leader proposes a change of members only when it has applied the one before. So a second one in
  * the log says that the first is committed, also to a member that has just started and whose disk
  * does not know it. Without this it could seek votes from members of the configuration but one
@@ -71,6 +75,17 @@ int entries_replace(struct raft *r, const struct raft_snapshot *s)
     return 0;
 }
 
+/* The index up to which a leader knows that all others have its log. */
+static uint64_t matched_by_all(const struct raft *r)
+{
+    uint64_t index = raft_last(r);
+
+    for (size_t i = 0; i < r->config.n; i++)
+        if (r->config.members[i].id != r->conf.id)
+            index = MIN(index, r->peers[i].match);
+    return index;
+}
+
 /* Entries that are durable and applied go, but for a tail for members that lag a little. Only here,
  * so that what the last raft_ready pointed to stays until the next one. */
 static void forget(struct raft *r)
@@ -81,8 +96,13 @@ static void forget(struct raft *r)
     if (r->install != INSTALL_NONE || to < i)
         return;
     if (r->config.n > 1) {
-        for (; i <= to && (n > r->conf.tail_max || bytes > r->conf.tail_bytes_max); i++, n--)
+        const uint64_t unneeded = r->state == RAFT_LEADER ? matched_by_all(r) : to;
+        for (; i <= to; i++, n--) {
+            const size_t divisor = i <= unneeded ? UNNEEDED_TAIL_DIVISOR : 1;
+            if (n <= r->conf.tail_max && bytes <= r->conf.tail_bytes_max / divisor)
+                break;
             bytes -= raft_log_at(&r->log, i)->data.n;
+        }
         to = i - 1;
     }
     raft_log_drop(&r->log, to);

@@ -5,7 +5,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "raft/raft.h"
+#include "raft/raft_internal.h"
 
 #define ID 0x8e9e05c52164694dULL
 static const uint64_t voters[] = {ID, 2, 0};
@@ -467,6 +467,48 @@ static void any_order_and_any_crash_loses_nothing(void **state)
     free(m);
 }
 
+static void hear(struct raft *r, enum raft_message_type type, uint64_t from, uint64_t index)
+{
+    const struct raft_message m = {.type = type, .to = ID, .from = from, .term = 1, .index = index};
+    struct raft_ready rd;
+
+    assert_int_equal(raft_step(r, &m), 0);
+    while (raft_ready(r, &rd)) {
+        if (rd.nentries)
+            raft_persisted(r, rd.entries[rd.nentries - 1].index, 1);
+        if (rd.ncommitted)
+            raft_applied(r, rd.committed[rd.ncommitted - 1].index);
+    }
+}
+
+static void the_whole_tail_is_kept_only_while_a_member_lacks_it(void **state)
+{
+    const struct raft_conf three = {.id = ID,
+                                    .voters = (const uint64_t[]){ID, 2, 3},
+                                    .nvoters = 3,
+                                    .unapplied_max = 64,
+                                    .uncommitted_bytes_max = 1000,
+                                    .tail_bytes_max = 320};
+    struct raft *r = NULL;
+    struct raft_ready rd;
+    uint64_t last = 0;
+
+    assert_int_equal(raft_new(&three, &(struct raft_hard_state){0}, 0, 0, 0, 0, 0, &r, NULL), 0);
+    raft_campaign(r);
+    assert_true(raft_ready(r, &rd));
+    raft_persisted(r, 0, 0);
+    hear(r, RAFT_MSG_VOTE_RESP, 2, 0);
+    for (int i = 0; i < 50; i++)
+        assert_int_equal(propose(r, "0123456789", &last), 0);
+    hear(r, RAFT_MSG_APP_RESP, 2, last);
+    assert_int_equal(r->log.bytes, 320);
+    hear(r, RAFT_MSG_APP_RESP, 3, last - 10);
+    assert_int_equal(r->log.bytes, 100);
+    hear(r, RAFT_MSG_APP_RESP, 3, last);
+    assert_int_equal(r->log.bytes, 20);
+    raft_free(r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -475,6 +517,7 @@ int main(void)
         cmocka_unit_test(entry_is_committed_only_when_durable),
         cmocka_unit_test(proposals_are_bounded),
         cmocka_unit_test(restart_commits_older_terms_only_behind_its_own_entry),
+        cmocka_unit_test(the_whole_tail_is_kept_only_while_a_member_lacks_it),
         cmocka_unit_test(any_order_and_any_crash_loses_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
