@@ -94,8 +94,11 @@ bool http2_done(const struct http2 *h)
 
 uint64_t http2_wake_ns(const struct http2 *h)
 {
-    return h->terminated ? UINT64_MAX
-                         : MIN(keepalive_wake_ns(&h->keepalive), http2_unread_wake_ns(h));
+    if (h->terminated)
+        return UINT64_MAX;
+    if (h->owes_bdp_ack)
+        return h->now_ns;
+    return MIN(keepalive_wake_ns(&h->keepalive), http2_unread_wake_ns(h));
 }
 
 void http2_tick(struct http2 *h, uint64_t now_ns)
@@ -103,6 +106,7 @@ void http2_tick(struct http2 *h, uint64_t now_ns)
     h->now_ns = now_ns;
     if (h->terminated)
         return;
+    http2_ack_bdp_ping(h);
     if (now_ns >= http2_unread_wake_ns(h))
         http2_unread_sweep(h);
     /* A client without streams stays quiet: servers police pings then. */

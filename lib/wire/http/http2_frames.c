@@ -8,6 +8,8 @@
 #define SETTINGS_STREAMS 1000 /* open streams that cost as much as a frame */
 #define SETTINGS_MAX     32   /* in one frame; nine are defined */
 #define PRIORITY_BYTES   5u
+/* The payload of the pings with which grpc-go estimates the bandwidth-delay product. */
+#define BDP_PING SLICE_LIT("\x02\x04\x10\x10\x09\x0e\x07\x07")
 
 void http2_take_control(struct http2 *h, uint64_t units)
 {
@@ -68,8 +70,17 @@ static void got_settings(struct http2 *h, const struct frame *f)
     http2_put(h, FRAME_SETTINGS, FLAG_ACK, 0, SLICE_EMPTY);
 }
 
+void http2_ack_bdp_ping(struct http2 *h)
+{
+    if (h->owes_bdp_ack)
+        http2_put(h, FRAME_PING, FLAG_ACK, 0, BDP_PING);
+    h->owes_bdp_ack = false;
+}
+
 /* grpc-go measures its round trip with a ping for each burst of data it receives, thousands a
- * second under load: a ping behind something we have sent is no flood. */
+ * second under load: a ping behind something we have sent is no flood. It serves only to widen
+ * the windows. So while no data waits for one, the acknowledgement leaves with the next output or
+ * tick, which saves a sequential client a packet and a wake-up for each call. */
 static void got_ping(struct http2 *h, const struct frame *f)
 {
     if (f->flags & FLAG_ACK)
@@ -80,7 +91,11 @@ static void got_ping(struct http2 *h, const struct frame *f)
         !ping_allowed(&h->police, h->conf.keepalive_min_ns, h->nstreams > 0, h->now_ns))
         http2_terminate(h, HTTP2_ENHANCE_YOUR_CALM, "too_many_pings");
     h->police.forgiven = false;
-    http2_put(h, FRAME_PING, FLAG_ACK, 0, f->payload);
+    http2_ack_bdp_ping(h);
+    if (h->conf.server && !h->queued && slice_eq(f->payload, BDP_PING))
+        h->owes_bdp_ack = true;
+    else
+        http2_put(h, FRAME_PING, FLAG_ACK, 0, f->payload);
 }
 
 /* 6.8: what the server has not looked at may be asked again elsewhere. */

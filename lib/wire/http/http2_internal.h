@@ -132,6 +132,7 @@ struct http2 {
     struct rate waste; /* of the work that answers are */
     struct ping_police police;
     struct keepalive keepalive;
+    bool owes_bdp_ack; /* See got_ping. */
 
     /* What goes out. */
     struct buf out;
@@ -152,6 +153,8 @@ struct http2 {
 
 /* http2_frames.c: counts frames that cost work and carry nothing; ends a flood of them. */
 void http2_take_control(struct http2 *h, uint64_t units);
+/* Writes the acknowledgement of a ping that has waited for other output, if there is one. */
+void http2_ack_bdp_ping(struct http2 *h);
 
 /* http2_in.c: frames of streams, of the right size. */
 void http2_got_headers(struct http2 *h, const struct frame *f);

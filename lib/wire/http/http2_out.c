@@ -229,6 +229,8 @@ void http2_flush(struct http2 *h)
         else
             break;
     }
-    if (h->out.n == 0)
+    if (h->out.n)
+        http2_ack_bdp_ping(h);
+    else
         buf_shrink(&h->out, OUTPUT_KEEP);
 }

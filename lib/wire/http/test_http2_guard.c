@@ -262,6 +262,48 @@ static void pings_that_answer_our_data_are_no_flood(void **state)
     pair_deinit(&p);
 }
 
+#define BDP_FRAME(flags) SLICE_LIT("\0\0\x08\x06" flags "\0\0\0\0\x02\x04\x10\x10\x09\x0e\x07\x07")
+
+/* Whether the server's next output has the acknowledgement. The client does not get it. */
+static bool acks_bdp_ping(struct http2 *h)
+{
+    const struct slice ack = BDP_FRAME("\x01");
+    struct buf *out = http2_output(h);
+
+    http2_flush(h);
+    const bool found = out->n && memmem(out->p, out->n, ack.p, ack.n);
+    buf_clear(out);
+    return found;
+}
+
+static void a_bdp_ping_is_acknowledged_with_the_next_output_or_tick(void **state)
+{
+    struct http2_stream *client;
+    struct pair p;
+
+    pair_init(&p);
+    struct http2_stream *s = ask(&p, &client);
+    struct http2 *h = p.server.h;
+    http2_feed(h, BDP_FRAME("\0"), p.now_ns);
+    assert_false(acks_bdp_ping(h));
+    http2_respond(s, ok, 1, false);
+    assert_true(acks_bdp_ping(h));
+    assert_true(http2_wake_ns(h) > p.now_ns);
+
+    http2_feed(h, BDP_FRAME("\0"), p.now_ns);
+    http2_feed(h, BDP_FRAME("\0"), p.now_ns);
+    assert_int_equal(http2_output(h)->n, BDP_FRAME("\0").n); /* Only one of them waits. */
+    buf_clear(http2_output(h));
+    assert_true(http2_wake_ns(h) <= p.now_ns);
+    http2_tick(h, p.now_ns);
+    assert_true(acks_bdp_ping(h));
+
+    assert_non_null(http2_send_reserve(s, 1));
+    http2_feed(h, BDP_FRAME("\0"), p.now_ns);
+    assert_int_equal(http2_output(h)->n, BDP_FRAME("\0").n); /* With data queued, none waits. */
+    pair_deinit(&p);
+}
+
 /* Sends a ping each gap_ns until the server has enough; how many it took, at most 10. */
 static int pings_until_goaway(uint64_t gap_ns, bool with_stream, bool answer_between)
 {
@@ -333,6 +375,7 @@ int main(void)
         cmocka_unit_test(floods_of_control_frames_end_the_connection),
         cmocka_unit_test(settings_cost_more_where_many_streams_are_open),
         cmocka_unit_test(pings_that_answer_our_data_are_no_flood),
+        cmocka_unit_test(a_bdp_ping_is_acknowledged_with_the_next_output_or_tick),
         cmocka_unit_test(too_many_pings_are_policed_as_grpc_go_does),
         cmocka_unit_test(silent_peer_is_pinged_then_given_up),
     };
