@@ -1,4 +1,7 @@
 /* The machine that etcd runs on: a libuv loop, its threads, and one more for the log. */
+#include <stdatomic.h>
+#include <sys/eventfd.h>
+
 #include "base/rng.h"
 #include "etcd/server/server_internal.h"
 #include "wal/wal_internal.h"
@@ -17,12 +20,11 @@ struct machine_uv {
     size_t handles; /* not yet closed */
 
     uv_thread_t thread;
-    uv_mutex_t lock; /* guards waiting, finished, stop */
-    uv_cond_t has_work;
-    uv_async_t has_finished;
-    struct work *waiting; /* for the thread, or being done by it */
-    struct work *finished;
-    bool stop;
+    uv_sem_t has_work; /* A post without work ends the thread. */
+    /* Up to libuv 1.44, a loop that uv_async_send wakes spins until the sender has run again. */
+    int finished_fd;
+    uv_poll_t has_finished;
+    struct work *_Atomic waiting, *_Atomic finished;
 };
 
 static struct machine_uv *uv_of(struct machine *m)
@@ -136,34 +138,29 @@ static void pool_done(uv_work_t *uv, int status)
     w->done(w);
 }
 
+/* Neither side holds a lock while it wakes the other, which would only go to sleep again on it. */
 static void log_thread(void *arg)
 {
     struct machine_uv *u = arg;
 
-    uv_mutex_lock(&u->lock);
     for (;;) {
-        while (!u->waiting && !u->stop)
-            uv_cond_wait(&u->has_work, &u->lock);
-        if (!u->waiting)
-            break;
-        struct work *w = u->waiting;
-        uv_mutex_unlock(&u->lock);
+        uv_sem_wait(&u->has_work);
+        struct work *w = atomic_exchange(&u->waiting, NULL);
+        if (!w)
+            return;
         w->run(w);
-        uv_mutex_lock(&u->lock);
-        u->waiting = NULL;
-        u->finished = w;
-        uv_async_send(&u->has_finished);
+        atomic_store(&u->finished, w);
+        eventfd_write(u->finished_fd, 1);
     }
-    uv_mutex_unlock(&u->lock);
 }
 
-static void on_finished(uv_async_t *async)
+static void on_finished(uv_poll_t *poll, int status, int events)
 {
-    struct machine_uv *u = async->data;
+    struct machine_uv *u = poll->data;
+    eventfd_t count;
 
-    uv_mutex_lock(&u->lock);
-    struct work *w = take_ptr(&u->finished);
-    uv_mutex_unlock(&u->lock);
+    eventfd_read(u->finished_fd, &count);
+    struct work *w = atomic_exchange(&u->finished, NULL);
     if (w)
         w->done(w);
 }
@@ -176,10 +173,8 @@ static void work(struct machine *m, struct work *w, enum work_kind kind)
         uv_queue_work(u->loop, &w->uv, kind == WORK_POOL ? pool_run : background_run, pool_done);
         return;
     }
-    uv_mutex_lock(&u->lock);
-    u->waiting = w;
-    uv_cond_signal(&u->has_work);
-    uv_mutex_unlock(&u->lock);
+    atomic_store(&u->waiting, w);
+    uv_sem_post(&u->has_work);
 }
 
 /* --- life --- */
@@ -190,8 +185,8 @@ static void on_closed(uv_handle_t *h)
 
     if (--u->handles)
         return;
-    uv_mutex_destroy(&u->lock);
-    uv_cond_destroy(&u->has_work);
+    uv_sem_destroy(&u->has_work);
+    close(u->finished_fd);
     free(u);
 }
 
@@ -211,10 +206,7 @@ static void close_machine(struct machine *m)
 {
     struct machine_uv *u = uv_of(m);
 
-    uv_mutex_lock(&u->lock);
-    u->stop = true;
-    uv_cond_signal(&u->has_work);
-    uv_mutex_unlock(&u->lock);
+    uv_sem_post(&u->has_work);
     uv_thread_join(&u->thread);
     close_handles(u);
 }
@@ -242,8 +234,11 @@ static const struct network network = {.open = open_peers,
 
 int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)
 {
-    struct machine_uv *u = xcalloc(1, sizeof *u);
+    const int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
+    if (fd < 0)
+        return err_set(e, -errno, "create the log thread's eventfd");
+    struct machine_uv *u = xcalloc(1, sizeof *u);
     u->m = (struct machine){.clock = clock_system,
                             .random = random_u64,
                             .wal = &wal_conf_default,
@@ -263,10 +258,11 @@ int machine_uv_new(uv_loop_t *loop, struct machine **ret, struct err *e)
     uv_check_init(loop, &u->soon);
     uv_idle_init(loop, &u->awake);
     uv_idle_init(loop, &u->feed);
-    uv_async_init(loop, &u->has_finished, on_finished);
+    u->finished_fd = fd;
+    uv_poll_init(loop, &u->has_finished, fd);
+    uv_poll_start(&u->has_finished, UV_READABLE, on_finished);
     u->soon.data = u->awake.data = u->feed.data = u->has_finished.data = u;
-    uv_mutex_init(&u->lock);
-    uv_cond_init(&u->has_work);
+    uv_sem_init(&u->has_work, 0);
     int r = uv_thread_create(&u->thread, log_thread, u);
     if (r < 0) {
         close_handles(u);
