@@ -1,4 +1,5 @@
 """What is renewed in time outlives a stall of the member, and nothing else does."""
+import concurrent.futures
 import contextlib
 import http.client
 import signal
@@ -49,6 +50,25 @@ def test_renewals_are_answered_while_the_leader_cannot_apply():
             assert revoked.recv().TTL == 0
         eventually(lambda: root.LeaseTimeToLive(ID=3).grantedTTL == 0)
         assert {lease.ID for lease in root.LeaseLeases().leases} == {1, 2}
+
+
+def test_leases_outlive_a_stalled_sync_of_a_lone_member():
+    """After a fast sync, a lone member makes the next one on its event loop, so the renewal waits in the socket."""
+    with Cluster(1) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+        cluster[0].may_stall()
+        api = cluster.start()[0].api
+        for lease in 1, 2:
+            api.LeaseGrant(ID=lease, TTL=2)
+        with api.keep_alive() as stream:
+            with cluster[0].stalled(".wal"):
+                put = pool.submit(api.Put, key=b"k", lease=1)
+                for _ in range(6):
+                    time.sleep(0.5)
+                    stream.send(ID=1)
+                assert not put.done()
+            assert [stream.recv().TTL for _ in range(6)] == [2] * 6
+        eventually(lambda: api.LeaseTimeToLive(ID=2).grantedTTL == 0)
+        assert api.Range(key=b"k").count == 1
 
 
 @contextlib.contextmanager
