@@ -17,8 +17,8 @@ PROGRAM = ROOT / ".cache/bench-client"
 CLIENTS = 256
 SMALL_KEYS = 250_000  # These fill the memtable beforehand, so that the measured puts pay for the index too.
 # With these numbers, three rounds of both benchmarks take under five minutes on two cores.
-PUTS, READS = 60_000, 50_000
-SEQUENTIAL_PUTS, CLUSTER_PUTS = 2_000, 15_000
+PUTS, READS = 50_000, 40_000
+SEQUENTIAL_PUTS, CLUSTER_PUTS = 4_000, 15_000
 TLS = ["--auto-tls", "--peer-auto-tls"]
 
 MEMBER_ROWS = [
