@@ -11,6 +11,7 @@
 #define KEEPALIVE_S    60   /* TCP's own, for peers that vanish without a word */
 #define TLS_LOGS_PER_S 5
 #define OUTPUT_KEEP    (16u * 1024)
+#define KEEPERS_MAX    128 /* With more connections than this, none keeps an empty buffer. */
 #define TLS_HANDSHAKE  22  /* The first byte of a ClientHello (RFC 8446, section 5.1). */
 #define CROWD_MAX      100 /* connections beyond the limit that are told so; more are just closed */
 
@@ -57,6 +58,7 @@ void conn_close(struct conn *c)
     grpc_conn_free(take_ptr(&c->h2));
     http1_free(take_ptr(&c->h1));
     tls_conn_free(take_ptr(&c->tls));
+    conn_count_unsent(c);
     conn_source_forget(c);
     buf_wipe(&c->early);
     buf_deinit(&c->early);
@@ -111,12 +113,17 @@ static bool wants_resume(const struct conn *c)
                                   : c->state == CONN_HTTP2 && grpc_conn_wants_resume(c->h2);
 }
 
+static size_t output_keep(const struct conn *c)
+{
+    return c->server->nconns > KEEPERS_MAX ? 0 : OUTPUT_KEEP;
+}
+
 static void on_written(uv_write_t *req, int status)
 {
     struct conn *c = req->handle->data;
 
     buf_wipe(&c->writing);
-    buf_shrink(&c->writing, OUTPUT_KEEP);
+    buf_shrink(&c->writing, output_keep(c));
     if (c->state == CONN_CLOSED)
         return;
     if (status < 0)
@@ -133,7 +140,7 @@ static void output_sent(struct conn *c, struct buf *out)
     if (c->server->conf.wipe)
         buf_wipe(out);
     else
-        buf_shrink(out, OUTPUT_KEEP);
+        buf_shrink(out, output_keep(c));
 }
 
 /* The output's memory goes to the loop as it is; the output starts afresh. */
@@ -174,8 +181,10 @@ static struct buf *collect_output(struct conn *c)
         return plain;
     if (plain && plain->n && tls_conn_write(c->tls, buf_slice(plain)) < 0)
         return NULL;
-    if (plain)
+    if (plain) {
         buf_wipe(plain);
+        output_sent(c, plain);
+    }
     if (!c->more && wants_close(c) && !wants_resume(c))
         tls_conn_shutdown(c->tls);
     return tls_conn_output(c->tls);
@@ -216,6 +225,7 @@ void conn_flush(struct conn *c)
             conn_close(c);
             return;
         }
+        c->written += out->n;
         if (n == (int)out->n)
             output_sent(c, out);
         else
@@ -626,6 +636,8 @@ void conn_accept(struct listener *l)
     c->timeouts = l->timeouts;
     c->since_ns = c->heard_ns = server_now_ns(s);
     list_init(&c->dirty);
+    c->account.budget = s->budget;
+    list_init(&c->account.waiting);
     c->crowded = s->nconns >= s->conf.connections_max && !crowd_make_room(s);
     list_add_tail(&s->conns, &c->node);
     s->nconns++;

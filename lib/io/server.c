@@ -40,6 +40,10 @@ static void flush_dirty(struct io_server *s)
         struct conn *c = list_first(&todo, struct conn, dirty);
         list_del(&c->dirty);
         conn_flush(c);
+        if (s->budget) {
+            s->budget->burst = 0;
+            conn_flushed(c);
+        }
     }
     if (list_empty(&s->dirty))
         uv_idle_stop(&s->idle);
@@ -86,6 +90,8 @@ static void on_sweep(uv_timer_t *timer)
         else
             conn_tick(c, now_ns);
     }
+    if (s->budget)
+        server_budget_tick(s, now_ns);
     if (crowd_has_gone(&s->most, busy))
         malloc_trim(0); /* free pieces between others stay ours for ever otherwise */
 }

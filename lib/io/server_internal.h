@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/list.h"
+#include "io/server_budget.h"
 #include "io/server_timeouts.h"
 #include "io/tls.h"
 #include "io/unix_socket.h"
@@ -35,6 +36,9 @@ struct io_server {
     struct io_server_conf conf;
     struct grpc_conn_conf grpc;
     struct http_budget bodies;
+    struct send_budget *budget; /* May be NULL. */
+    uint64_t period_ns;         /* When the period began in which clients have to read something. */
+    uint64_t refusals;          /* The budget's count at that time. */
     struct list listeners;
     uint16_t nlisteners;
     struct list conns;
@@ -80,6 +84,10 @@ struct conn {
     uint8_t seen[PREFACE_LEN]; /* CONN_DETECT */
     size_t nseen;
     struct buf writing; /* bytes of the uv_write under way; n > 0 means there is one */
+    struct send_account account;
+    size_t socket_room;   /* Cached until the next flush. 0 means unknown. */
+    uint64_t written;     /* All bytes so far, including those of the write under way. */
+    uint64_t written_due; /* How many of them the socket has to take by the end of the period. */
     uv_write_t write;
     uv_shutdown_t shutdown;
     size_t write_left; /* as last seen, to notice progress */
@@ -130,6 +138,13 @@ void conn_source_forget(struct conn *c);
 /* conn.c: refusal says why the client's certificate may not be used from where it comes, and is
  * NULL if it may. */
 void conn_source_known(struct conn *c, const struct err *refusal);
+
+/* server_budget.c */
+/* Brings the connection's account up to date. */
+void conn_count_unsent(struct conn *c);
+/* Does the same, and wakes the calls that have room again. */
+void conn_flushed(struct conn *c);
+void server_budget_tick(struct io_server *s, uint64_t now_ns);
 
 /* crowd.c */
 /* As many connections as wanted, or as the process may open. */

@@ -28,7 +28,7 @@
 #include "etcd/unit_status.h"
 #include "io/daemon.h"
 #include "io/reverse.h"
-#include "io/server.h"
+#include "io/server_budget.h"
 #include "io/tls.h"
 #include "wire/grpc/gateway.h"
 #include "wire/limits.h"
@@ -454,6 +454,18 @@ static struct io_server_conf io_conf(struct daemon *d)
     };
 }
 
+/* All servers for clients share one budget. */
+static int open_for_clients(struct daemon *d, const struct io_server_conf *ic,
+                            struct io_server **ret, struct err *e)
+{
+    const size_t max = d->conf.response_buffer_bytes ?: SIZE_MAX;
+    int r = io_server_new(ic, ret, e);
+
+    if (r == 0)
+        io_server_set_budget(*ret, grpc_methods_set_budget(d->methods, max));
+    return r;
+}
+
 /* A server of its own for URLs where no gRPC is spoken, if there are any. */
 static int open_http(struct daemon *d, char **urls, http_handler *http, const char *traffic,
                      struct io_server **ret, struct err *e)
@@ -464,7 +476,7 @@ static int open_http(struct daemon *d, char **urls, http_handler *http, const ch
         return 0;
     ic.http = http;
     ic.methods = NULL;
-    int r = io_server_new(&ic, ret, e);
+    int r = open_for_clients(d, &ic, ret, e);
     return r < 0 ? r : listen_all(d, *ret, urls, traffic, e);
 }
 
@@ -506,7 +518,7 @@ static int open_io(struct daemon *d, struct err *e)
     d->endpoints = endpoints_new(d->server, d->methods);
     endpoints_set_certificates(d->endpoints, d->tls, d->peer_tls, d->peer_client_tls);
     struct io_server_conf ic = io_conf(d);
-    int r = io_server_new(&ic, &d->io, e);
+    int r = open_for_clients(d, &ic, &d->io, e);
     if (r == 0)
         r = listen_all(d, d->io, d->conf.listen_client_urls, "grpc+http", e);
     if (r == 0)

@@ -30,7 +30,7 @@ etcd_watch_sources = files(
   'api/api.c', 'api/api_election.c', 'api/api_health.c', 'api/api_lease.c', 'api/api_lock.c',
   'api/api_watch.c', 'api/key_txn.c', 'api/observe.c', 'api/turn.c',
   'watch/kv_wire.c', 'watch/watch_feed.c', 'watch/watch_herd.c', 'watch/watch_hub.c', 'watch/watch_publish.c', 'watch/watch_stream.c',
-  'watch/watch_wire.c')
+  'watch/watch_history.c', 'watch/watch_response.c', 'watch/watch_wire.c')
 
 lib_etcd = static_library('etcd', etcd_watch_sources, etcd_v2_api_sources,
   'api/api_auth.c', 'api/api_cluster.c', 'api/api_kv.c', 'api/ask_leader.c', 'api/api_maintenance.c', 'api/api_snapshot.c', 'api/endpoints.c',
@@ -82,6 +82,7 @@ unit_tests += [
   ['etcd', 'watch', files('watch/test_watch.c'), dep_etcd_core],
   ['etcd', 'watch_batch', [files('watch/test_watch_batch.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'watch_hub', [files('watch/test_watch_hub.c'), etcd_fakes], dep_etcd_fakes],
+  ['etcd', 'watch_response', [files('watch/test_watch_response.c'), etcd_fakes], dep_etcd_fakes],
   ['etcd', 'watch_wire', files('watch/test_watch_wire.c', 'watch/kv_wire.c', 'watch/watch_wire.c'), dep_etcd_fakes],
 ]
 fuzz_targets += [['etcd', 'admit', files('apply/fuzz_admit.c'), dep_etcd_apply]]

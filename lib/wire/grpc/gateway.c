@@ -183,6 +183,7 @@ static struct relay *relay_new(struct gateway *g, struct http_exchange *x,
 
     assert(n <= GATEWAY_HEADERS_MAX);
     r->carrier.ops = &relay_ops;
+    r->carrier.account = grpc_account_of(g->methods, x->peer);
     r->gateway = g;
     r->x = x;
     r->multiplexed = x->req->version == 20;

@@ -9,9 +9,21 @@
 
 /* --- the queue --- */
 
+/* A message that comes in pieces does not count until it is whole, because none of it can go. */
 static size_t queued(const struct relay *r)
 {
-    return r->queue.n - r->head;
+    const size_t n = r->queue.n - r->head;
+
+    return n && n >= GRPC_FRAME_HEAD + (size_t)get_be32(r->queue.p + r->head + 1) ? n : 0;
+}
+
+static void count_queue(struct relay *r)
+{
+    struct send_account *a = r->carrier.account;
+
+    if (a)
+        send_account_set(a, a->buffered, a->relayed + r->queue.n - r->counted);
+    r->counted = r->queue.n;
 }
 
 static void empty_queue(struct relay *r)
@@ -24,6 +36,7 @@ static void empty_queue(struct relay *r)
     }
     buf_shrink(&r->queue, QUEUE_KEEP);
     r->head = 0;
+    count_queue(r);
 }
 
 static struct relay *relay_of(struct grpc_carrier *c)
@@ -44,7 +57,8 @@ static uint8_t *carrier_room(struct grpc_carrier *c, size_t n)
     if (r->streams && !r->busy && !queued(r))
         r->x->ops->wake(r->x);
     r->queue.n += n;
-    r->was_high |= queued(r) >= GRPC_LOW_WATER;
+    r->was_high |= r->queue.n - r->head >= GRPC_LOW_WATER;
+    count_queue(r);
     return r->queue.p + r->queue.n - n;
 }
 
@@ -58,6 +72,7 @@ static void carrier_take(struct grpc_carrier *c, struct buf *framed,
     r->give_back = give_back;
     r->give_back_ctx = ctx;
     buf_init(framed, framed->max);
+    count_queue(r);
 }
 
 static size_t carrier_queued(struct grpc_carrier *c)
@@ -213,7 +228,7 @@ static int write_answer(struct relay *r, struct buf *out)
     if (rc != 0)
         return rc;
     r->head += GRPC_FRAME_HEAD + msg.n;
-    if (!queued(r))
+    if (r->head == r->queue.n)
         empty_queue(r);
     return buf_append_str(out, has_lines(r) ? "}\n" : r->streams ? "}" : "");
 }

@@ -47,6 +47,7 @@ struct relay {
 
     struct buf queue; /* framed answers, from head on */
     size_t head;
+    size_t counted;                              /* Its part of send_account.relayed. */
     void (*give_back)(void *ctx, struct buf *b); /* NULL: queue is our own */
     void *give_back_ctx;
     bool was_high; /* queue has reached GRPC_LOW_WATER */

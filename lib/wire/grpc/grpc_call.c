@@ -4,6 +4,7 @@
  */
 #include "wire/grpc/grpc_gzip.h"
 #include "wire/grpc/grpc_internal.h"
+#include "wire/http/http2_unread.h"
 #include "wire/pb/pb.h"
 
 #define HEADER(n, v) {SLICE_LIT(n), SLICE_LIT(v)}
@@ -137,6 +138,7 @@ static void call_end(struct grpc_call *call, int status, const char *text)
 
     assert(!call->finished);
     call->finished = true;
+    list_del(&call->waiting);
     if (call->gone)
         call->gone(call);
     if (w)
@@ -158,7 +160,9 @@ void grpc_call_finish(struct grpc_call *call, int status, const char *text)
 {
     if (call->finished)
         return;
-    if (call->stream && call->answered)
+    if (call->stream && call->midway) /* Clients ignore a status that follows half a message. */
+        http2_reset(call->stream, HTTP2_REFUSED_STREAM);
+    else if (call->stream && call->answered)
         answer_trailers(call->stream, status, text);
     else if (call->stream)
         answer_only(call->stream, status, text);
@@ -188,10 +192,10 @@ static void answer_begin(struct grpc_call *call)
     call->answered = true;
 }
 
-static void count_sent(struct grpc_call *call, size_t messages, size_t bytes)
+/* A stream that was reset ends with the next flush, and its method must hear on_cancel then. */
+static bool is_lost(const struct grpc_call *call)
 {
-    call->entry->stats.msg_sent += messages;
-    call->methods->bytes_sent += bytes;
+    return call->stream ? http2_stream_is_reset(call->stream) : !call->carrier;
 }
 
 /* For n bytes of framed messages; NULL: too much waits. */
@@ -212,7 +216,7 @@ static void join_parts(uint8_t *room, const struct slice *parts, size_t nparts)
 
 int grpc_call_send_room(struct grpc_call *call, size_t n, uint8_t **ret)
 {
-    if (!call->stream && !call->carrier)
+    if (is_lost(call))
         return ERR_CANCELED;
     if (n > LIMIT_RESPONSE_BYTES)
         return fail_too_large(call, n);
@@ -220,7 +224,7 @@ int grpc_call_send_room(struct grpc_call *call, size_t n, uint8_t **ret)
     if (!p)
         return fail_too_large(call, n + grpc_call_queued(call));
     grpc_frame_head(p, n);
-    count_sent(call, 1, n);
+    call_count_sent(call, 1, n);
     *ret = p + GRPC_FRAME_HEAD;
     return 0;
 }
@@ -273,13 +277,13 @@ int grpc_call_send_framed(struct grpc_call *call, const struct slice *parts, siz
 {
     size_t n = 0;
 
-    if (!call->stream && !call->carrier)
+    if (is_lost(call))
         return ERR_CANCELED;
     for (size_t i = 0; i < nparts; i++)
         n += parts[i].n;
     if (queue_parts(call, parts, nparts, n) < 0)
         return fail_too_large(call, n + grpc_call_queued(call));
-    count_sent(call, nmessages, n - nmessages * GRPC_FRAME_HEAD);
+    call_count_sent(call, nmessages, n - nmessages * GRPC_FRAME_HEAD);
     return 0;
 }
 
@@ -297,10 +301,10 @@ void grpc_call_reply_with(struct grpc_call *call, struct buf *framed,
     if (call->stream) {
         answer_begin(call);
         if (http2_send_buf(call->stream, framed, give_back, ctx) == 0)
-            count_sent(call, 1, n);
+            call_count_sent(call, 1, n);
     } else if (call->carrier) {
         call->carrier->ops->take(call->carrier, framed, give_back, ctx);
-        count_sent(call, 1, n);
+        call_count_sent(call, 1, n);
     }
     grpc_call_finish(call, GRPC_OK, NULL);
 }
@@ -387,6 +391,7 @@ struct grpc_call *call_new(struct grpc_methods *m, struct method_entry *entry, s
 
     call->kind = STREAM_CALL;
     list_init(&call->node);
+    list_init(&call->waiting);
     call->methods = m;
     call->entry = entry;
     call->m = entry->stats.method;
@@ -662,7 +667,7 @@ static bool may_run(struct grpc_call *call)
 {
     struct grpc_conn *c = call->conn;
 
-    if (!c || conn_unread(c) <= LIMIT_CONN_QUEUE) /* a carrier waits before it begins a call */
+    if (!c || conn_unread(c) <= conn_unread_max(c)) /* a carrier waits before it begins a call */
         return true;
     if (c->nextra == EXTRA_MAX || (!call->parked && !list_empty(&c->parked)))
         return false;
@@ -672,6 +677,8 @@ static bool may_run(struct grpc_call *call)
 
 bool grpc_call_may_answer(struct grpc_call *call)
 {
+    if (!grpc_call_affords(call, SIZE_MAX))
+        return false;
     if (call->carrier)
         return call->carrier->ops->may_answer(call->carrier);
     for (size_t i = 0; i < call->conn->nextra; i++)

@@ -8,7 +8,7 @@
 #ifndef WIRE_GRPC_CARRIER_H
 #define WIRE_GRPC_CARRIER_H
 
-#include "wire/grpc/grpc.h"
+#include "wire/grpc/grpc_budget.h"
 #include "wire/http/http.h"
 
 struct grpc_carrier;
@@ -31,8 +31,9 @@ struct grpc_carrier_ops {
 
 struct grpc_carrier {
     const struct grpc_carrier_ops *ops;
-    struct http_peer peer;  /* for grpc_call_peer */
-    struct grpc_call *call; /* NULL before and after */
+    struct http_peer peer;        /* for grpc_call_peer */
+    struct send_account *account; /* Of its connection, or NULL. */
+    struct grpc_call *call;       /* NULL before and after */
     /* Of the answers. Set by the call when its method sends one that is not yet encoded. */
     const ProtobufCMessageDescriptor *response;
 };

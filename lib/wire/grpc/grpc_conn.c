@@ -169,7 +169,7 @@ bool grpc_conn_resume(struct grpc_conn *c)
     bool ran = false;
 
     while (!list_empty(&c->parked) &&
-           (c->nextra < EXTRA_MAX || conn_unread(c) <= LIMIT_CONN_QUEUE / 2)) {
+           (c->nextra < EXTRA_MAX || conn_unread(c) <= conn_unread_max(c) / 2)) {
         call_unpark(list_first(&c->parked, struct grpc_call, node));
         ran = true;
     }
@@ -242,4 +242,5 @@ size_t grpc_conn_open(const struct grpc_conn *c)
 void grpc_conn_set_peer(struct grpc_conn *c, const struct http_peer *peer)
 {
     c->peer = peer;
+    c->account = grpc_account_of(c->conf->methods, peer);
 }

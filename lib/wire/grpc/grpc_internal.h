@@ -6,7 +6,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
-#include "wire/grpc/grpc.h"
+#include "wire/grpc/grpc_budget.h"
 #include "wire/grpc/grpc_carrier.h"
 #include "wire/grpc/grpc_conn.h"
 #include "wire/grpc/grpc_text.h"
@@ -30,6 +30,7 @@ struct grpc_methods {
     void *started_ctx;
     struct arena scratch; /* the message a client-streaming call is being given */
     uint64_t bytes_received, bytes_sent;
+    struct send_budget budget;
     uint64_t (*now_ns)(const void *app); /* NULL: calls are not timed */
     void (*ended)(void *ctx, const struct grpc_method *method, uint64_t took_ns);
     void *ended_ctx;
@@ -43,6 +44,7 @@ struct method_entry {
 struct grpc_conn {
     const struct grpc_conn_conf *conf;
     const struct http_peer *peer; /* for exchanges; may be NULL */
+    struct send_account *account; /* NULL without a budget. */
     struct http2 *h2;
     struct list calls;
     struct list parked; /* calls whose request is complete, see grpc_conn_resume */
@@ -64,6 +66,12 @@ static inline size_t conn_unread(const struct grpc_conn *c)
     return http2_queued(c->h2) - http2_queued_paced(c->h2);
 }
 
+/* With more of them than this, only EXTRA_MAX calls run at a time. */
+static inline size_t conn_unread_max(const struct grpc_conn *c)
+{
+    return send_budget_grant(c->account) == SEND_SMALL ? SEND_BACKLOG_BYTES : LIMIT_CONN_QUEUE;
+}
+
 /* The user of a server stream begins with one of these: struct grpc_call, struct exchange. */
 enum stream_kind { STREAM_CALL, STREAM_EXCHANGE };
 
@@ -71,6 +79,8 @@ struct grpc_call {
     enum stream_kind kind;
     struct list node;      /* in grpc_conn.calls or .parked, or idle_calls */
     struct list insisting; /* in grpc_methods', or next is NULL */
+    struct list waiting;   /* In its account, after grpc_call_await_room for `awaited` bytes. */
+    size_t awaited;
     struct grpc_methods *methods;
     struct grpc_conn *conn;       /* NULL: it has a carrier instead, and no stream */
     struct http2_stream *stream;  /* NULL once the transport has let go */
@@ -98,6 +108,7 @@ struct grpc_call {
     bool started;        /* the method has been called */
     bool parked;
     bool answered; /* headers were sent */
+    bool midway;   /* Only a part of a message has been sent. */
     bool finished;
     bool counted; /* in unary_open */
     bool busy;    /* inside a callback: free later */
@@ -119,6 +130,9 @@ static inline bool is_grpc(struct slice content_type)
 
 /* grpc.c: the text for a path that leads nowhere, as grpc-go words it; its length, as snprintf. */
 int grpc_unknown_path(const struct grpc_methods *m, struct slice path, char *ret_text, size_t size);
+
+/* grpc_budget.c: counts what the call was given, for the metrics and the budget. */
+void call_count_sent(struct grpc_call *c, size_t messages, size_t bytes);
 
 /* grpc_call.c */
 void call_pool_free(struct grpc_methods *m);

@@ -90,6 +90,8 @@ struct http2_stream {
     uint32_t taken;   /* bytes received since our last WINDOW_UPDATE */
     struct buf queue; /* body bytes not yet sent, from head on */
     size_t head;
+    size_t memory; /* Its part of http2.memory. */
+    size_t due;    /* Bytes that it has still to send, see http2_expect_progress. */
     void (*give_back)(void *ctx, struct buf *b); /* the queue's memory; NULL: it is ours */
     void *give_back_ctx;
     int64_t body_left;       /* server: bytes of the body that were announced and have not come; -1:
@@ -145,6 +147,7 @@ struct http2 {
     size_t nanswered;
     size_t queued;      /* bytes in all streams */
     size_t paced;       /* of them in paced ones */
+    size_t memory;      /* The capacity of the queues that are not empty. */
     uint64_t unread_ns; /* of the next http2_unread_sweep */
     bool dirty;         /* the hook was called since the last flush */
     void (*hook)(void *ctx);

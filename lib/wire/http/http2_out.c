@@ -177,6 +177,7 @@ static void send_body(struct http2_stream *s)
         return;
     memcpy(room, s->queue.p + s->head, n);
     s->head += n;
+    s->due -= MIN(s->due, n);
     http2_count(s, -(ssize_t)n);
     if (n == have) {
         s->usual = MIN(MAX(s->queue.n, s->usual / 2), USUAL_MAX);

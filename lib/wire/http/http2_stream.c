@@ -69,6 +69,14 @@ struct http2_stream *http2_stream_add(struct http2 *h, int32_t id)
     return s;
 }
 
+static void count_memory(struct http2_stream *s)
+{
+    const size_t now = s->queue.n ? s->queue.cap : 0;
+
+    s->h->memory += now - s->memory;
+    s->memory = now;
+}
+
 void http2_empty_queue(struct http2_stream *s, size_t keep)
 {
     if (s->give_back) {
@@ -78,6 +86,7 @@ void http2_empty_queue(struct http2_stream *s, size_t keep)
     }
     s->head = 0;
     buf_shrink(&s->queue, keep);
+    count_memory(s);
 }
 
 void http2_stream_gone(struct http2_stream *s, uint32_t error)
@@ -138,6 +147,7 @@ struct http2_stream *http2_request(struct http2 *h, const struct http_header *he
 static void queued_more(struct http2_stream *s, size_t n)
 {
     http2_count(s, (ssize_t)n);
+    count_memory(s);
     if (http2_stream_queued(s) >= HTTP2_LOW_WATER)
         s->was_high = true;
     http2_schedule(s);
@@ -177,7 +187,8 @@ uint8_t *http2_send_reserve(struct http2_stream *s, size_t n)
         s->head = 0;
     }
     /* A stream that sends much in each turn grows its queue in one step, not in twenty. */
-    size_t expected = s->queue.cap == 0 && n <= s->usual ? s->usual : n;
+    size_t expected =
+        s->queue.cap == 0 && n <= s->usual && s->window >= (int64_t)s->usual ? s->usual : n;
     if (buf_reserve(&s->queue, expected) < 0)
         return NULL;
     uint8_t *room = s->queue.p + s->queue.n;

@@ -1,6 +1,8 @@
 /*
  * What a peer has not taken or not sent: how much it is, and for how long.
  */
+#include "wire/http/http2_unread.h"
+
 #include "wire/http/http2_internal.h"
 #include "wire/http/http_timeouts.h"
 
@@ -55,4 +57,53 @@ void http2_enforce_timeouts(struct http2 *h, const struct http_timeouts *t, uint
     }
     if (http_timed_out(now_ns - h->busy_ns, t->idle_ns))
         http2_shutdown(h);
+}
+
+size_t http2_unsent_memory(const struct http2 *h)
+{
+    return h->memory + (h->out.n ? h->out.cap : 0);
+}
+
+size_t http2_stream_room(const struct http2_stream *s, size_t socket_room)
+{
+    const struct http2 *h = s->h;
+    const int64_t output = (int64_t)MIN(socket_room, (size_t)HTTP2_OUTPUT_HIGH) - (int64_t)h->out.n;
+    const int64_t window = MIN(s->window, h->window);
+    int64_t room = MIN(window, output);
+
+    if (!list_empty(&h->bodies)) /* Streams take turns, a frame each. */
+        room = MIN(room, (int64_t)FRAME_MAX);
+    room -= (int64_t)http2_stream_queued(s);
+    return room > 0 ? (size_t)room : 0;
+}
+
+void http2_expect_progress(struct http2 *h, size_t bytes)
+{
+    if (!h->queued)
+        return;
+    list_for_each (it, &h->streams) {
+        struct http2_stream *s = container_of(it, struct http2_stream, node);
+        s->due = MIN(bytes, http2_stream_queued(s));
+    }
+}
+
+size_t http2_reset_stalled(struct http2 *h, size_t min_bytes)
+{
+    size_t n = 0;
+
+    list_for_each (it, &h->streams) {
+        struct http2_stream *s = container_of(it, struct http2_stream, node);
+        if (s->due && !s->reset && s->memory >= min_bytes) {
+            /* To gRPC these are UNAVAILABLE, after which clients resume a stream, and
+             * RESOURCE_EXHAUSTED, because a single call may have been a write. */
+            http2_reset(s, s->paced ? HTTP2_REFUSED_STREAM : HTTP2_ENHANCE_YOUR_CALM);
+            n++;
+        }
+    }
+    return n;
+}
+
+bool http2_stream_is_reset(const struct http2_stream *s)
+{
+    return s->reset;
 }

@@ -87,6 +87,7 @@ struct api_reading {
     struct slice key, end;  /* a reader of one range says so here, in bytes that the call keeps */
     struct grpc_call *call; /* api_reading.c's own, like the next */
     struct long_call *beside;
+    bool unaffordable; /* The budget for responses had no room for this one. */
 };
 void api_answer(struct api_reading *x, const ProtobufCMessage *response);
 /* Room for an answer of n bytes that the reader encodes itself; NULL: it cannot be sent. */

@@ -13,6 +13,7 @@
 #include "etcd/apply/respond.h"
 #include "etcd/apply/txn.h"
 #include "etcd/watch/kv_wire.h"
+#include "wire/grpc/grpc_budget.h"
 
 /* Of keys and values. A chunk of usual pairs is read within API_LOOP_STEPS. */
 #define CHUNK_BYTES (64u * 1024)
@@ -225,7 +226,9 @@ static void next_chunk(struct grpc_call *c, const ProtobufCMessage *request)
 
     server_header(s, &now);
     mvcc_allow(server_mvcc(s), API_LOOP_STEPS);
-    int r = read_chunk(server_mvcc(s), &now, server_scratch(s), &at, &chunk);
+    int r = grpc_call_affords(c, SIZE_MAX)
+                ? read_chunk(server_mvcc(s), &now, server_scratch(s), &at, &chunk)
+                : -EWOULDBLOCK;
     mvcc_allow_all(server_mvcc(s), r != -EWOULDBLOCK);
     arena_reset(server_scratch(s));
     if (r == 0)

@@ -6,6 +6,7 @@
 #include "etcd/api/access.h"
 #include "etcd/apply/txn.h"
 #include "etcd/server/server_metrics.h"
+#include "wire/grpc/grpc_budget.h"
 #include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
 #include "wire/pb/pb.h"
@@ -32,6 +33,9 @@ uint8_t *api_answer_room(struct api_reading *x, size_t n)
     uint8_t *room;
 
     if (!x->beside) {
+        x->unaffordable = !grpc_call_affords(x->call, n);
+        if (x->unaffordable)
+            return NULL;
         int r = grpc_call_send_room(x->call, n, &room);
         if (r == ERR_LIMIT)
             x->call = NULL; /* it is over */
@@ -189,6 +193,8 @@ void api_read_store(struct grpc_call *c, const ProtobufCMessage *request,
     mvcc_allow(x.store, API_LOOP_STEPS);
     uint64_t began_ns = server_now_ns(s);
     int r = reader(&x, msg);
+    if (x.unaffordable) /* It waits among the long reads until there is memory for it. */
+        r = -EWOULDBLOCK;
     uint64_t now_ns = server_now_ns(s);
     mvcc_allow_all(x.store, r != -EWOULDBLOCK);
     arena_reset(x.arena);

@@ -27,6 +27,8 @@ const struct mvcc_event *fake_events(struct mvcc *m, int64_t rev, size_t *ret_n)
 void fake_compact(struct mvcc *m, int64_t rev);
 /* mvcc_events, mvcc_range and mvcc_prev fail with it from now on; 0: no more. */
 void fake_mvcc_fail(struct mvcc *m, int code);
+/* One in so many reads of an event or a previous value fails with -EWOULDBLOCK; 0: none. */
+void fake_mvcc_cold(struct mvcc *m, unsigned one_in);
 size_t fake_mvcc_read(const struct mvcc *m); /* events of history given so far */
 
 /* --- server --- */
@@ -60,6 +62,8 @@ void fake_cancel(struct grpc_call *c);
 /* Bytes the peer has not read: grown by each send, set here; a fall below the low water calls
  * on_writable. */
 void fake_set_queued(struct grpc_call *c, size_t bytes);
+/* The call has room while fewer bytes than this are unread. */
+void fake_set_window(struct grpc_call *c, size_t bytes);
 /* Messages count but are not kept: for measurements. */
 void fake_call_discard(struct grpc_call *c);
 size_t fake_sent(const struct grpc_call *c);

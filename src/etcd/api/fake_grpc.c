@@ -1,4 +1,5 @@
 #include "etcd/api/fake_etcd.h"
+#include "wire/grpc/grpc_budget.h"
 #include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
 
@@ -9,7 +10,9 @@ struct grpc_call {
     const struct grpc_method *method;
     struct arena arena;
     void *state;
-    size_t queued;
+    size_t queued, window;
+    bool awaits_room;
+    struct buf partial; /* The beginning of a framed message. */
     bool discard, finished;
     int status;
     char *text;
@@ -30,6 +33,8 @@ struct grpc_call *fake_call(struct server *s, const struct grpc_method *table, c
         table++;
     assert(table->path);
     c->app = s;
+    c->window = LIMIT_STREAM_QUEUE;
+    buf_init(&c->partial, SIZE_MAX);
     c->method = table;
     c->state = xcalloc(1, table->state_size + 1);
     arena_init(&c->arena, LIMIT_ARENA_BYTES);
@@ -45,6 +50,7 @@ void fake_call_free(struct grpc_call *c)
     for (size_t i = 0; i < c->nraws; i++)
         free(c->raws[i]);
     arena_deinit(&c->arena);
+    buf_deinit(&c->partial);
     free(c->sent);
     free(c->text);
     free(c->state);
@@ -97,11 +103,17 @@ void fake_cancel(struct grpc_call *c)
 
 void fake_set_queued(struct grpc_call *c, size_t bytes)
 {
-    bool drained = c->queued >= GRPC_LOW_WATER && bytes < GRPC_LOW_WATER;
+    bool drained = (c->awaits_room || c->queued >= GRPC_LOW_WATER) && bytes < GRPC_LOW_WATER;
 
     c->queued = bytes;
+    c->awaits_room &= !drained;
     if (drained && c->method->on_writable)
         c->method->on_writable(c);
+}
+
+void fake_set_window(struct grpc_call *c, size_t bytes)
+{
+    c->window = bytes;
 }
 
 void fake_call_discard(struct grpc_call *c)
@@ -183,7 +195,23 @@ size_t grpc_call_queued(const struct grpc_call *c)
     return c->queued;
 }
 
-int grpc_call_send_parts(struct grpc_call *c, const struct slice *parts, size_t nparts)
+bool grpc_call_affords(struct grpc_call *c, size_t n)
+{
+    return true;
+}
+
+size_t grpc_call_room(const struct grpc_call *c)
+{
+    return c->window - MIN(c->window, c->queued);
+}
+
+void grpc_call_await_room(struct grpc_call *c, size_t n)
+{
+    c->awaits_room = true;
+}
+
+/* Returns how many bytes were kept. */
+static size_t keep_message(struct grpc_call *c, const struct slice *parts, size_t nparts)
 {
     size_t n = 0;
 
@@ -205,28 +233,42 @@ int grpc_call_send_parts(struct grpc_call *c, const struct slice *parts, size_t 
         c->sent = xrealloc(c->sent, c->cap * sizeof *c->sent);
     }
     c->sent[c->nsent++] = slice_of(bytes, n);
-    c->queued += n;
+    return n;
+}
+
+int grpc_call_send_parts(struct grpc_call *c, const struct slice *parts, size_t nparts)
+{
+    assert(!c->partial.n);
+    c->queued += keep_message(c, parts, nparts);
     return 0;
 }
 
 int grpc_call_send_framed(struct grpc_call *c, const struct slice *parts, size_t nparts,
                           size_t nmessages)
 {
-    size_t n = 0, seen = 0;
+    const bool was_midway = c->partial.n;
+    size_t seen = 0;
 
-    for (size_t i = 0; i < nparts; i++)
-        n += parts[i].n;
-    cleanup_free uint8_t *bytes = xmalloc(n + 1);
-    uint8_t *p = bytes;
-    for (size_t i = 0; i < nparts; i++)
-        p = (uint8_t *)mempcpy(p, parts[i].p, parts[i].n);
-    for (p = bytes; p < bytes + n; seen++) {
-        struct slice message = slice_of(p + GRPC_FRAME_HEAD, get_be32(p + 1));
-        grpc_call_send_parts(c, &message, 1);
-        p += GRPC_FRAME_HEAD + message.n;
+    for (size_t i = 0; i < nparts; i++) {
+        if (buf_append_slice(&c->partial, parts[i]) < 0)
+            abort();
+        c->queued += c->discard ? 0 : parts[i].n;
     }
-    assert(p == bytes + n && seen == nmessages);
+    struct slice rest = buf_slice(&c->partial);
+    for (; rest.n && rest.n - GRPC_FRAME_HEAD >= get_be32(rest.p + 1); seen++) {
+        struct slice message = slice_of(rest.p + GRPC_FRAME_HEAD, get_be32(rest.p + 1));
+        keep_message(c, &message, 1);
+        rest = slice_skip(rest, GRPC_FRAME_HEAD + message.n);
+    }
+    assert(was_midway ? nmessages == 0 : nmessages == seen + (rest.n > 0));
+    buf_consume(&c->partial, c->partial.n - rest.n);
     return 0;
+}
+
+void grpc_call_send_piece(struct grpc_call *c, const struct slice *parts, size_t nparts, bool last)
+{
+    grpc_call_send_framed(c, parts, nparts, !c->partial.n);
+    assert(last == !c->partial.n);
 }
 
 int grpc_call_send(struct grpc_call *c, const ProtobufCMessage *msg)

@@ -1,5 +1,7 @@
 #include "etcd/api/fake_etcd.h"
 
+#include "base/rng.h"
+
 struct mvcc {
     struct mvcc_event *events; /* all of history, in order */
     size_t n, cap;
@@ -7,6 +9,8 @@ struct mvcc {
     bool open;
     int fail;
     size_t read;
+    unsigned cold;
+    struct rng rng;
 };
 
 struct mvcc *fake_mvcc_new(void)
@@ -16,6 +20,17 @@ struct mvcc *fake_mvcc_new(void)
     m->rev = 1;
     m->compact_rev = -1;
     return m;
+}
+
+void fake_mvcc_cold(struct mvcc *m, unsigned one_in)
+{
+    m->cold = one_in;
+    rng_seed(&m->rng, one_in);
+}
+
+static bool is_cold(struct mvcc *m)
+{
+    return m->cold && rng_below(&m->rng, m->cold) == 0;
 }
 
 size_t fake_mvcc_read(const struct mvcc *m)
@@ -166,6 +181,8 @@ int mvcc_events_from(struct mvcc *m, int64_t from, uint32_t sub, int64_t to,
         if (ev->kv.mod_rev < from || ev->kv.mod_rev > to ||
             (ev->kv.mod_rev == from && ev->sub < sub))
             continue;
+        if (is_cold(m))
+            return -EWOULDBLOCK;
         m->read++;
         int r = each(ctx, ev);
         if (r)
@@ -178,6 +195,8 @@ int mvcc_prev(struct mvcc *m, const struct mvcc_kv *kv, struct mvcc_kv *ret)
 {
     if (m->fail)
         return m->fail;
+    if (is_cold(m))
+        return -EWOULDBLOCK;
     return mvcc_get(m, kv->key, kv->mod_rev - 1, ret);
 }
 

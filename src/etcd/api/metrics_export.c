@@ -9,6 +9,7 @@
 #include "base/metrics.h"
 #include "etcd/api/metrics_activity.h"
 #include "etcd/server/server.h"
+#include "wire/grpc/grpc_budget.h"
 #include "wire/grpc/grpc_metrics.h"
 
 /* Everything the rows point at, taken at one moment. */
@@ -20,7 +21,8 @@ struct values {
     bool has_leader, is_leader, is_learner, disk_full;
     uint64_t quota, db_size, db_in_use, db_overhead;
     uint64_t rss_bytes, virtual_bytes, virtual_max, open_fds, fd_limit;
-    uint64_t health_successes, health_failures, received, sent, leases, auth_revision;
+    uint64_t health_successes, health_failures, received, sent, unsent, dropped, leases,
+        auth_revision;
     int64_t revision, compact_revision;
     double cpu_seconds, start_seconds;
     char server_id[24], cluster_version[16];
@@ -95,6 +97,8 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
     if (methods) {
         v->received = grpc_methods_bytes_received(methods);
         v->sent = grpc_methods_bytes_sent(methods);
+        v->unsent = grpc_methods_budget(methods)->used;
+        v->dropped = grpc_methods_budget(methods)->drops;
     }
     const struct version_report told = version_for_clients(server_cluster(s));
     v->server_version = told.server;
@@ -281,6 +285,11 @@ static int render_store(const struct values *v, struct buf *out)
               "Total number of pending events to be sent.", watch.pending_events),
         COUNT("etcd_debugging_mvcc_events_total", "Total number of events sent by this member.",
               watch.events),
+        GAUGE("stead_response_buffer_bytes", "Memory that unsent responses and events take.",
+              unsent),
+        COUNT("stead_responses_dropped_total",
+              "Streams and connections that were ended because they left that memory full.",
+              dropped),
         COUNT("etcd_debugging_lease_granted_total", "The total number of granted leases.",
               server.lease_granted),
         COUNT("etcd_debugging_lease_revoked_total", "The total number of revoked leases.",

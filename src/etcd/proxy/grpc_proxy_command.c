@@ -9,7 +9,7 @@
 #include "etcd/proxy/proxy_command.h"
 #include "etcd/server/conf.h"
 #include "io/daemon.h"
-#include "io/server.h"
+#include "io/server_budget.h"
 #include "io/tls.h"
 
 #define STOP_GRACE_MS 1000
@@ -27,7 +27,7 @@ struct flags {
     char **ciphers;
     bool skip_verify, auto_tls, ping_idle;
     int tls_min, tls_max;
-    uint64_t resolver_ttl_s, years, send_max, receive_max, streams_max;
+    uint64_t resolver_ttl_s, years, send_max, receive_max, streams_max, buffer_max;
     uint64_t ping_ns, ping_timeout_ns, client_ping_min_ns, client_ping_ns, client_ping_timeout_ns;
     uint64_t sync_interval_ns;
     char *resolver_prefix, *leasing_prefix;
@@ -71,6 +71,8 @@ static const struct opt options[] = {
             .help = "The largest request; at most 10.5 MiB count."),
     OPT_U64("max-recv-bytes", F, receive_max, .def = "2147483647", .min = 1024,
             .help = "Largest response; capped at 512 MiB."),
+    OPT_U64("max-response-buffer-bytes", F, buffer_max, .def = "67108864",
+            .help = "Memory for unsent responses and events of all clients; 0: no limit."),
     OPT_U64("max-concurrent-streams", F, streams_max, .def = "50000", .min = 1,
             .help = "Open calls on one client's connection; at most the default."),
     OPT_DURATION("dial-keepalive-time", F, ping_ns, .def = "10s",
@@ -292,6 +294,8 @@ static int listen_at(struct running *run, const struct grpc_endpoint *at, struct
     const struct io_listen where = {at->path, at->host, at->port, tls};
     int r = io_server_new(&conf, &run->io[run->io_open], e);
 
+    if (r == 0 && methods)
+        io_server_set_budget(run->io[run->io_open], grpc_methods_set_budget(methods, f->buffer_max ?: SIZE_MAX));
     return r < 0 ? r : io_server_listen_at(run->io[run->io_open++], &where, NULL, e);
 }
 

@@ -16,8 +16,8 @@ static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *re
 static void note_effects(struct server *s, const struct apply_ctx *x,
                          const Steadpb__RaftRequest *req)
 {
-    if (x->nevents)
-        watch_hub_publish(s->watches, x->events, x->nevents, x->events_rev);
+    if (x->nevents && watch_hub_publish(s->watches, x->events, x->nevents, x->events_rev))
+        server_pin_written(s, x->events_rev);
     if (x->tombstones && mvcc_expanding(s->mvcc))
         server_tombstoned(s);
     if (x->compacted_rev > 0) {

@@ -23,11 +23,10 @@ struct watch_hub *watch_hub_new(const struct watch_hub_conf *c)
     list_init(&h->ended);
     h->frees_left = WATCH_STEP_FREES;
     h->notify_next_ns = UINT64_MAX;
-    h->herd_max = WATCH_HERD_MAX;
+    list_init(&h->cache.chunks);
     rng_seed(&h->rng, c->seed[0] ^ c->seed[1]);
     buf_init(&h->plain, LIMIT_RESPONSE_BYTES);
     buf_init(&h->full, LIMIT_RESPONSE_BYTES);
-    buf_init(&h->feed_buf, LIMIT_RESPONSE_BYTES);
     return h;
 }
 
@@ -50,7 +49,7 @@ void watch_hub_free(struct watch_hub *h)
     map_deinit(&h->queues);
     buf_deinit(&h->plain);
     buf_deinit(&h->full);
-    buf_deinit(&h->feed_buf);
+    watch_cache_clear(h);
     free(h->hits.v);
     free(h->touched.v);
     free(h->touched_streams.v);
@@ -58,7 +57,7 @@ void watch_hub_free(struct watch_hub *h)
     free(h->local_hits.v);
     free(h->gathered.v);
     free(h->parts.v);
-    free(h->feed_at.v);
+    free(h->overflowed.v);
     free(h->herd.v);
     free(h);
 }
@@ -77,13 +76,20 @@ void watch_hub_stats(const struct watch_hub *h, struct watch_hub_stats *ret)
 
 /* --- watchers --- */
 
+void watcher_release_id(struct watcher *w)
+{
+    if (!(w->flags & WATCHER_CANCELED))
+        map_remove(&w->stream->hub->ids, slice_of(&w->stream, sizeof w->stream + sizeof w->id));
+    w->flags |= WATCHER_CANCELED;
+}
+
 void watcher_free(struct watcher *w)
 {
     struct watch_stream *s = w->stream;
     struct watch_hub *h = s->hub;
 
-    if (h->paused.w == w)
-        watch_feed_clear(h);
+    if (s->response.w == w)
+        watch_response_clear(s);
     h->nheld -= (w->flags & WATCHER_HELD) != 0;
     if (w->flags & WATCHER_BEHIND)
         h->nbehind--;
@@ -98,7 +104,7 @@ void watcher_free(struct watcher *w)
     list_del(&w->link);
     if (list_empty(&s->behind))
         list_del(&s->feed_link);
-    map_remove(&h->ids, slice_of(&w->stream, sizeof w->stream + sizeof w->id));
+    watcher_release_id(w);
     s->count--;
     s->key_bytes -= w->key.key.n + w->key.end.n;
     h->nwatchers--;
@@ -174,6 +180,13 @@ bool watcher_wants(const struct watcher *w, const struct mvcc_event *ev)
     return !(w->flags & (ev->is_delete ? WATCH_NO_DELETE : WATCH_NO_PUT));
 }
 
+void watcher_count_events(struct watcher *w, size_t n)
+{
+    w->stream->hub->events += n;
+    w->flags &= ~(uint32_t)WATCHER_NOTIFY_DUE;
+    clear_future(w);
+}
+
 /* --- sending --- */
 
 bool watch_stream_slow(const struct watch_stream *s)
@@ -184,11 +197,24 @@ bool watch_stream_slow(const struct watch_stream *s)
            grpc_call_crowded(s->call);
 }
 
-void watch_stream_block(struct watch_stream *s)
+size_t watch_stream_room(const struct watch_stream *s)
+{
+    const struct watch_outbox *o = &s->hub->outbox;
+
+    if (s->hub->assembling == s)
+        return SIZE_MAX;
+    if (s->response.state != RESPONSE_SENDING && watch_stream_slow(s))
+        return 0;
+    const size_t room = grpc_call_room(s->call);
+    return room - MIN(room, o->s == s ? o->bytes : 0);
+}
+
+void watch_stream_block(struct watch_stream *s, size_t bytes)
 {
     if (s->blocked)
         return;
     s->blocked = true;
+    grpc_call_await_room(s->call, bytes);
     if (!list_empty(&s->behind)) {
         list_del(&s->feed_link);
         list_add_tail(&s->hub->blocked, &s->feed_link);
@@ -199,10 +225,11 @@ void watch_stream_fail(struct watch_stream *s, int code)
 {
     struct grpc_call *c = s->call;
 
-    if (s->hub->outbox.s == s)
-        watch_outbox_send(s->hub);
     watch_stream_free(s);
-    grpc_call_fail(c, code);
+    if (code == ERR_COMPACTED) /* Clients then watch again, and hear of it in the usual way. */
+        grpc_call_finish(c, GRPC_UNAVAILABLE, "a revision was compacted while it was being sent");
+    else
+        grpc_call_fail(c, code);
 }
 
 void watch_header(const struct watch_hub *h, int64_t rev, struct wire_header *ret)
@@ -249,7 +276,16 @@ void watch_send_head(struct watch_stream *s, int64_t header_rev, struct watch_wi
     watch_header(s->hub, header_rev, &header);
     head->header = &header;
     struct slice part = slice_of(bytes, watch_wire_head_put(bytes, head));
-    grpc_call_send_parts(s->call, &part, 1);
+    if (!s->response.begun) {
+        grpc_call_send_parts(s->call, &part, 1);
+        return;
+    }
+    uint8_t frame[GRPC_FRAME_HEAD];
+    grpc_frame_head(frame, part.n);
+    if (buf_append(&s->deferred, frame, sizeof frame) < 0 ||
+        buf_append_slice(&s->deferred, part) < 0)
+        abort(); /* Memory has run out, as in xmalloc. */
+    s->ndeferred++;
 }
 
 /* Neighbours in memory become one part: a watcher of a whole write gets two parts. */
@@ -263,7 +299,7 @@ static void add_part(struct watch_outbox *o, struct slice part)
         *vec_push(&o->parts) = part;
 }
 
-static bool send_events(struct watcher *w, struct watch_wire_head *head, const struct slice *parts,
+static void send_events(struct watcher *w, struct watch_wire_head *head, const struct slice *parts,
                         size_t n)
 {
     struct watch_outbox *o = outbox_for(w->stream);
@@ -273,10 +309,6 @@ static bool send_events(struct watcher *w, struct watch_wire_head *head, const s
 
     for (size_t i = 0; i < n; i++)
         size += parts[i].n;
-    if (size > LIMIT_RESPONSE_BYTES) {
-        watch_stream_fail(w->stream, ERR_LIMIT);
-        return false;
-    }
     grpc_frame_head(bytes, size);
     *vec_push(&o->parts) = slice_of(bytes, GRPC_FRAME_HEAD + head_bytes);
     for (size_t i = 0; i < n; i++)
@@ -284,12 +316,11 @@ static bool send_events(struct watcher *w, struct watch_wire_head *head, const s
     o->messages++;
     o->head_bytes += GRPC_FRAME_HEAD + head_bytes;
     o->bytes += GRPC_FRAME_HEAD + size;
-    return true;
 }
 
 /* As upstream's sendFragments: a message takes events while it stays below the bound, at least one;
  * all but the last say that more comes. */
-static bool send_fragments(struct watcher *w, struct watch_wire_head *head, struct slice *parts,
+static void send_fragments(struct watcher *w, struct watch_wire_head *head, struct slice *parts,
                            size_t n)
 {
     uint8_t bytes[WATCH_HEAD_MAX];
@@ -302,24 +333,21 @@ static bool send_fragments(struct watcher *w, struct watch_wire_head *head, stru
         while (done + take < n && size + parts[done + take].n < max)
             size += parts[done + take++].n;
         head->fragment = done + take < n;
-        if (!send_events(w, head, parts + done, take))
-            return false;
+        send_events(w, head, parts + done, take);
         done += take;
     }
-    return true;
 }
 
-bool watch_deliver(struct watcher *w, const struct wire_header *header, struct slice *parts,
+void watch_deliver(struct watcher *w, const struct wire_header *header, struct slice *parts,
                    size_t n)
 {
     struct watch_wire_head head = {.header = header, .watch_id = w->id};
 
-    w->stream->hub->events += n;
-    w->flags &= ~(uint32_t)WATCHER_NOTIFY_DUE;
-    clear_future(w);
+    watcher_count_events(w, n);
     if (w->flags & WATCH_FRAGMENT)
-        return send_fragments(w, &head, parts, n);
-    return send_events(w, &head, parts, n);
+        send_fragments(w, &head, parts, n);
+    else
+        send_events(w, &head, parts, n);
 }
 
 /* --- local watchers --- */

@@ -9,9 +9,10 @@
  *
  * A watcher is synced (gets events as they are flushed) or behind (wants revisions older than the
  * newest): it then holds only the next revision it needs, and is fed from history in steps of
- * bounded size when its stream has room. A stream whose queue passes WATCH_QUEUE_MAX turns its
- * watchers to behind. So a slow reader costs no memory beyond its queue, loses nothing, and holds
- * up nobody. Events are encoded once and shared by all watchers that get the same ones.
+ * bounded size when its stream has room. A stream has none when its queue passes WATCH_QUEUE_MAX,
+ * or when the member's budget says so (wire/grpc/grpc_budget.h), and its watchers then fall behind.
+ * So a slow reader costs no memory beyond its queue, loses nothing, and holds up nobody. Events are
+ * encoded once and shared by all watchers that get the same ones.
  *
  * One thread (the loop's).
  */
@@ -46,8 +47,9 @@ void watch_hub_free(struct watch_hub *h);
 
 /* The events of one write, in order, all of revision rev. Called right after the apply. They are
  * encoded here for those that watch them (ev may go afterwards) and wait for the flush; local
- * watchers are told at once. */
-void watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev);
+ * watchers are told at once. Returns true if they were too many for that, so that some watchers
+ * will read them from the store, where they should be pinned. */
+bool watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev);
 /* The same for very many: those whom it concerns read them from the store later. keys: those of
  * the n events, sorted. */
 void watch_hub_publish_many(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev,

@@ -5,6 +5,8 @@
  *   watch_publish.c events of writes: gathering and flushing
  *   watch_stream.c  requests of a stream
  *   watch_feed.c    watchers that are behind, progress notices
+ *   watch_response.c  one response to such a watcher, in pieces
+ *   watch_history.c the reads of the store for them, and their cache
  *   watch_herd.c    many that are behind together
  *   watch_wire.c    encodings
  *
@@ -25,8 +27,9 @@
 #include "base/rng.h"
 #include "etcd/watch/watch_stream.h"
 #include "etcd/watch/watch_wire.h"
+#include "wire/grpc/grpc_budget.h"
 
-/* Records of history looked at in one step, so that a step stays below about 10 ms. */
+/* Records of history looked at in one step, so that a step stays within a few ms. */
 #define WATCH_STEP_RECORDS 10000
 /* What looking after one watcher costs beside its records, in records. */
 #define WATCH_STEP_PER_WATCHER 10
@@ -51,7 +54,15 @@
 #define WATCH_GATHER_HITS (128u * 1024)
 /* Pairs of one write beside. A write with more (a range delete under many watchers) leaves the
  * watchers that do not fit behind; the feed serves them one by one. */
-#define WATCH_HITS_MAX (1024u * 1024)
+#define WATCH_HITS_MAX (128u * 1024)
+/* The same goes for a revision with more events that somebody watches, or more encoded bytes. */
+#define WATCH_REVISION_EVENTS 2000
+#define WATCH_REVISION_BYTES  (4u * 1024 * 1024)
+/* A message may exceed its stream's room by this much, so that small ones are never split. */
+#define WATCH_SLACK_BYTES 2048
+/* Replies that may wait behind an unfinished response: enough for WATCH_PER_STREAM_MAX creations.
+ */
+#define WATCH_DEFERRED_BYTES (8u * 1024 * 1024)
 /* Events gathered, encoded bytes: a flush comes before the write that would pass it, so a message
  * holds about this much or one write. */
 #define WATCH_GATHER_BYTES WATCH_CATCHUP_BYTES
@@ -74,8 +85,29 @@ enum {
     WATCHER_NOTIFY_DUE = 1 << 5, /* no event since the last progress tick */
     WATCHER_FUTURE = 1 << 6,     /* start_rev above the store's: no progress before it is reached */
     WATCHER_BEHIND = 1 << 7,
-    WATCHER_HELD = 1 << 8, /* A large write has put it behind, so it may read what is pinned. */
+    WATCHER_HELD = 1 << 8,  /* A large write has put it behind, so it may read what is pinned. */
+    WATCHER_ALONE = 1 << 9, /* Its next response cannot come from a herd's pass. */
+    WATCHER_CANCELED = 1 << 10, /* It has given up its id, and only finishes its response. */
 };
+
+/* A place in history, just before that record. */
+struct watch_pos {
+    int64_t rev;
+    uint32_t sub;
+};
+
+static inline bool watch_pos_before(struct watch_pos a, struct watch_pos b)
+{
+    return a.rev < b.rev || (a.rev == b.rev && a.sub < b.sub);
+}
+
+/* Where a watcher's events lie in a large revision, as far as its herd has scanned that. */
+struct watch_scan {
+    int64_t rev;         /* The rest is valid only while this is the watcher's next_rev. */
+    uint32_t next;       /* The first record that was not scanned, or WATCH_SCAN_DONE. */
+    uint32_t first, end; /* end is 0 until an event is found. */
+};
+#define WATCH_SCAN_DONE UINT32_MAX
 
 struct watcher {
     struct watch_key key; /* views of bytes[] */
@@ -86,9 +118,26 @@ struct watcher {
     int64_t next_rev; /* smallest revision not yet delivered */
     uint32_t touch;   /* 1 + place in hub->touched until the flush; 0: not there */
     uint32_t flags;
+    struct watch_scan scan;
     uint8_t bytes[];
 };
 static_assert(sizeof(struct watcher) < 200, "10,000 idle watchers are cheap");
+
+/* See watch_response.c. A stream has at most one under way. */
+struct watch_response {
+    struct watcher *w; /* NULL: there is none. */
+    enum { RESPONSE_MEASURING, RESPONSE_MEASURED, RESPONSE_SENDING } state;
+    /* Some of it has gone out. Nothing else may until its end, because clients join fragments only
+     * if they follow each other. */
+    bool begun;
+    int64_t first_with_prev; /* watch_first_with_prev at its beginning. */
+    struct watch_pos measured, until;
+    int64_t rev;           /* Of the last event that was measured. */
+    size_t revs, bytes;    /* Of all its fragments so far. */
+    size_t events, left;   /* The current message's events, and their unsent bytes. */
+    struct watch_pos sent; /* Those begin `skip` bytes after this place. */
+    size_t skip;
+};
 
 struct watch_stream {
     struct watch_hub *hub;
@@ -102,7 +151,10 @@ struct watch_stream {
     uint32_t count, nnotify, nfuture;
     uint32_t touch; /* 1 + place in hub->touched_streams until the flush; 0: not there */
     size_t key_bytes;
-    bool blocked; /* queue passed WATCH_QUEUE_MAX; on_writable clears it */
+    bool blocked; /* It had no room. on_writable clears this. */
+    struct watch_response response;
+    struct buf deferred; /* Framed messages that wait for the end of the response. */
+    size_t ndeferred;
 };
 
 struct watch_span {
@@ -127,6 +179,10 @@ struct watch_touched {
 struct watch_touched_stream {
     struct watch_stream *s; /* NULL: went away meanwhile */
     uint32_t first, last;   /* 1 + index in hub->touched */
+};
+struct watch_chunk_event {
+    struct watch_pos pos;
+    size_t offset; /* In its chunk's bytes. */
 };
 struct watch_local_hit {
     struct watch_local *w; /* NULL: removed meanwhile */
@@ -166,6 +222,23 @@ struct watch_outbox {
     uint8_t heads[WATCH_OUTBOX_HEADS];
 };
 
+/* The encoded events of [from, to), for watchers with this range and these flags. */
+struct watch_chunk {
+    struct list link;
+    struct watch_pos from, to;
+    struct slice key, end; /* Views of range[]. */
+    uint32_t flags;
+    struct buf bytes;
+    VEC(struct watch_chunk_event) events;
+    uint8_t range[];
+};
+
+struct watch_cache {
+    struct list chunks; /* The most recently used one is first. */
+    size_t n, bytes;
+    int64_t first_with_prev; /* watch_first_with_prev when they were read. */
+};
+
 struct watch_hub {
     struct watch_hub_conf conf;
     struct watch_index *index;       /* synced watchers of streams */
@@ -182,7 +255,6 @@ struct watch_hub {
     uint64_t now_ns;                /* as of the last step */
     struct rng rng;                 /* jitter */
     bool publishing;
-    struct watch_stream *asking; /* a flush runs for its request; NULL once it is gone */
 
     /* Since the last flush; reused. */
     VEC(struct watch_gathered) gathered;
@@ -194,20 +266,13 @@ struct watch_hub {
     struct buf plain, full; /* encodings without and with prev_kv */
     /* Of the revision being published; reused. */
     VEC(struct watch_local_hit) local_hits;
+    VEC(struct watcher *) overflowed; /* The current event could not be gathered for these. */
     /* Of a message being made; reused. */
     VEC(struct slice) parts;
     struct watch_outbox outbox;
-    /* Of a watcher being fed; reused. */
-    struct buf feed_buf;
-    VEC(struct watch_span) feed_at;
-    /* One whose message takes several steps, for a very large revision, keeps those two. */
-    struct watch_pause {
-        struct watcher *w; /* NULL: none */
-        int64_t rev;       /* where it goes on */
-        uint32_t sub;
-    } paused;
+    struct watch_cache cache;
+    struct watch_stream *assembling; /* The gateway has a part of its large message. */
     VEC(struct watcher *) herd;
-    size_t herd_max; /* members of the next one */
 
     uint64_t nstreams, nwatchers, nbehind, nheld, events;
 };
@@ -215,9 +280,8 @@ struct watch_hub {
 /* watch_hub.c */
 
 /* Puts one message to w into the outbox: the events in parts[0..n-1], or several when it asked for
- * fragments. The bytes must stay until the outbox is sent, parts may change. False: the call failed
- * and the stream is gone. */
-bool watch_deliver(struct watcher *w, const struct wire_header *header, struct slice *parts,
+ * fragments. The bytes must stay until the outbox is sent, parts may change. */
+void watch_deliver(struct watcher *w, const struct wire_header *header, struct slice *parts,
                    size_t n);
 /* A flush that stops behind the stream with which it passes so many bytes. True: there is more. */
 bool watch_hub_flush_some(struct watch_hub *h, size_t bytes);
@@ -236,9 +300,15 @@ bool watcher_reached(struct watcher *w, int64_t rev);
 /* Returns whether the history still lacks events of a range tombstone that w has to get. */
 bool watcher_awaits_expansion(const struct watcher *w);
 bool watcher_wants(const struct watcher *w, const struct mvcc_event *ev);
+void watcher_count_events(struct watcher *w, size_t n);
+/* Takes w out of hub->ids, so that the client can use its id again. */
+void watcher_release_id(struct watcher *w);
+/* Returns whether much is queued on the stream. */
 bool watch_stream_slow(const struct watch_stream *s);
-/* The reader does not keep up: no feeding until on_writable. */
-void watch_stream_block(struct watch_stream *s);
+/* Returns how many bytes of events the stream may be given now. */
+size_t watch_stream_room(const struct watch_stream *s);
+/* Stops feeding the stream until it has room, and affords a whole message of that many bytes. */
+void watch_stream_block(struct watch_stream *s, size_t bytes);
 /* The call ends with a code; the stream is gone. */
 void watch_stream_fail(struct watch_stream *s, int code);
 
@@ -250,25 +320,61 @@ void watch_free_ended(struct watch_hub *h);
 /* watch_publish.c */
 
 /* An event of history, for the watchers in an index that have not passed it: gathered as what is
- * published, for the next flush. */
-void watch_publish_old(struct watch_hub *h, const struct watch_index *to,
+ * published, for the next flush. Returns false if that failed for any of them. */
+bool watch_publish_old(struct watch_hub *h, const struct watch_index *to,
                        const struct mvcc_event *ev);
-/* Nothing of what was gathered is sent. */
-void watch_forget_gathered(struct watch_hub *h);
 
-/* watch_feed.c */
+/* watch_history.c */
 
-/* Appends ev with the pair before it, if there was one. 0, -ENOBUFS, or mvcc's failure. */
-int watch_event_put_prev(struct mvcc *m, struct buf *out, const struct mvcc_event *ev);
-
+/* The work that is left of a step. */
 struct watch_budget {
     size_t records, bytes;
 };
+
+static inline void watch_budget_take(struct watch_budget *b, size_t records, size_t bytes)
+{
+    b->records -= MIN(b->records, records);
+    b->bytes -= MIN(b->bytes, bytes);
+}
+
+/* As mvcc_events_from, in the turn of s. Every read of events and previous values for watchers that
+ * are behind happens within this call. Any of them may fail with -EWOULDBLOCK: the callers keep
+ * what they have, and resume at that record in a later turn. */
+int watch_history_read(struct watch_stream *s, struct watch_pos from, int64_t last_rev,
+                       int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx);
+/* Appends ev with the pair before it, if there was one. 0, -ENOBUFS, or mvcc's failure. */
+int watch_event_put_prev(struct mvcc *m, struct buf *out, const struct mvcc_event *ev);
+/* Returns the oldest revision whose events still have their previous values. */
+int64_t watch_first_with_prev(const struct watch_hub *h);
+/* Finds or reads w's chunk that contains `at`. It may end before or after `until`, and is valid
+ * until the cache is next used. Returns 0, -EWOULDBLOCK to try again later, or mvcc's failure. */
+int watch_chunk_get(const struct watcher *w, struct watch_pos at, struct watch_pos until,
+                    struct watch_budget *budget, const struct watch_chunk **ret);
+/* Returns such a chunk if it is cached, or NULL. */
+const struct watch_chunk *watch_cache_find(const struct watcher *w, struct watch_pos at);
+void watch_cache_clear(struct watch_hub *h);
+/* Returns the index of the first event that is not before `at`, or the number of events. */
+size_t watch_chunk_seek(const struct watch_chunk *c, struct watch_pos at);
+
+static inline size_t watch_chunk_offset(const struct watch_chunk *c, size_t event)
+{
+    return event < c->events.n ? c->events.v[event].offset : c->bytes.n;
+}
+
+/* watch_response.c */
+
+/* Begins the response with w's events in [from, until). It may move `until` back to the start of
+ * an earlier revision. */
+void watch_response_begin(struct watcher *w, struct watch_pos from, struct watch_pos until);
+/* Returns 0 once all of it is sent, -EWOULDBLOCK if it needs another turn, or a failure. */
+int watch_response_step(struct watch_stream *s, struct watch_budget *budget);
+void watch_response_clear(struct watch_stream *s);
+
+/* watch_feed.c */
+
 /* Gives w its next message from history, within the budget. The watcher or its stream may be gone
  * afterwards. w is behind. */
 void watcher_feed(struct watcher *w, struct watch_budget *budget);
-/* Forgets the message that is being made. */
-void watch_feed_clear(struct watch_hub *h);
 void watch_notify_start(struct watch_stream *s);
 
 /* watch_herd.c */

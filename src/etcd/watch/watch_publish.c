@@ -7,8 +7,9 @@ struct publish {
     const struct mvcc_event *ev;
     size_t n;
     int64_t rev;
-    size_t i;       /* the event being matched */
-    uint32_t place; /* 1 + its place in hub->gathered; 0: nobody was hit yet */
+    size_t i;        /* the event being matched */
+    uint32_t place;  /* 1 + its place in hub->gathered; 0: nobody was hit yet */
+    size_t gathered; /* Of its events, so far. */
 };
 
 /* Encodes the event in the form asked for, once. False: it cannot be had now. */
@@ -18,6 +19,9 @@ static bool gather_event(struct publish *p, bool full)
     const struct mvcc_event *ev = &p->ev[p->i];
 
     if (!p->place) {
+        if (p->gathered >= WATCH_REVISION_EVENTS || h->plain.n + h->full.n >= WATCH_REVISION_BYTES)
+            return false;
+        p->gathered++;
         *vec_push(&h->gathered) = (struct watch_gathered){.rev = p->rev};
         p->place = (uint32_t)h->gathered.n;
     }
@@ -73,6 +77,7 @@ static void match_watcher(void *ctx, struct watch_key *k)
     if (h->hits.n >= WATCH_GATHER_HITS + WATCH_HITS_MAX ||
         !gather_event(p, w->flags & WATCH_PREV_KV)) {
         t->behind_rev = p->rev;
+        *vec_push(&h->overflowed) = w;
         return;
     }
     *vec_push(&h->hits) = (struct watch_hit){.event = p->place - 1};
@@ -84,12 +89,14 @@ static void match_watcher(void *ctx, struct watch_key *k)
     t->last = hit;
 }
 
-void watch_publish_old(struct watch_hub *h, const struct watch_index *to,
+bool watch_publish_old(struct watch_hub *h, const struct watch_index *to,
                        const struct mvcc_event *ev)
 {
     struct publish p = {.h = h, .ev = ev, .n = 1, .rev = ev->kv.mod_rev};
 
+    h->overflowed.n = 0;
     watch_index_match(to, ev->kv.key, match_watcher, &p);
+    return !h->overflowed.n;
 }
 
 /* About what the write takes when encoded. */
@@ -102,20 +109,30 @@ static size_t write_bytes(const struct publish *p)
     return n;
 }
 
-static void publish_streams(struct publish *p)
+/* Returns whether any watcher was left behind. */
+static bool publish_streams(struct publish *p)
 {
     struct watch_hub *h = p->h;
+    bool any = false;
 
     if (!watch_index_count(h->index))
-        return;
+        return false;
     if (h->hits.n && h->plain.n + h->full.n + write_bytes(p) > WATCH_GATHER_BYTES)
         watch_hub_flush(h);
     for (p->i = 0; p->i < p->n; p->i++) {
         p->place = 0;
+        h->overflowed.n = 0;
         watch_index_match(h->index, p->ev[p->i].kv.key, match_watcher, p);
+        /* They leave the index at once, or each further event would visit them all. */
+        for (size_t i = 0; i < h->overflowed.n; i++) {
+            watcher_set_behind(h->overflowed.v[i], p->rev);
+            watcher_set_held(h->overflowed.v[i]);
+            any = true;
+        }
     }
-    if (h->hits.n > WATCH_GATHER_HITS)
+    if (h->hits.n > WATCH_GATHER_HITS || h->plain.n + h->full.n > WATCH_REVISION_BYTES / 2)
         watch_hub_flush(h);
+    return any;
 }
 
 /* --- flushing --- */
@@ -136,19 +153,20 @@ static const struct wire_header *flush_header(struct flush *f, int64_t rev)
 
 /* The events of t in hub->parts and the revision of the last one; 0: there are none. Events of a
  * revision that did not fit whole are left out. */
-static int64_t collect(struct watch_hub *h, const struct watch_touched *t)
+static int64_t collect(struct watch_hub *h, const struct watch_touched *t, size_t *ret_bytes)
 {
     bool full = t->w->flags & WATCH_PREV_KV;
     const uint8_t *bytes = full ? h->full.p : h->plain.p;
     int64_t rev = 0;
 
-    h->parts.n = 0;
+    h->parts.n = *ret_bytes = 0;
     for (uint32_t hit = t->first; hit; hit = h->hits.v[hit - 1].next) {
         const struct watch_gathered *g = &h->gathered.v[h->hits.v[hit - 1].event];
         const struct watch_span *s = full ? &g->full : &g->plain;
         if (g->rev == t->behind_rev)
             break;
         *vec_push(&h->parts) = slice_of(bytes + s->at, s->n);
+        *ret_bytes += s->n;
         rev = g->rev;
     }
     return rev;
@@ -172,28 +190,36 @@ static void flush_watcher(struct flush *f, const struct watch_touched *t)
 {
     struct watch_hub *h = f->h;
     struct watcher *w = t->w;
+    struct watch_stream *s = w->stream;
+    size_t bytes;
 
     w->touch = 0;
-    if (!w->stream->call)
+    if (!s->call)
         return;
-    if (watch_stream_slow(w->stream))
-        watch_stream_block(w->stream);
-    if (w->stream->blocked) {
+    if (s->blocked || s->response.begun || h->assembling == s) {
         fall_behind(w, first_rev(h, t));
         return;
     }
-    int64_t rev = collect(h, t);
+    const size_t room = watch_stream_room(s);
+    int64_t rev = collect(h, t, &bytes);
+    if (!room || bytes > room + WATCH_SLACK_BYTES) {
+        /* It is the first to be fed, by the only path that can send in pieces. */
+        watch_stream_block(s, 0);
+        fall_behind(w, first_rev(h, t));
+        w->flags |= WATCHER_ALONE;
+        list_del(&w->link);
+        list_add_head(&s->behind, &w->link);
+        return;
+    }
     if (rev) {
         w->next_rev = MAX(w->next_rev, rev + 1);
-        if (!watch_deliver(w, flush_header(f, MAX(rev, t->now_rev)), h->parts.v, h->parts.n))
-            return;
+        watch_deliver(w, flush_header(f, MAX(rev, t->now_rev)), h->parts.v, h->parts.n);
     }
     if (t->behind_rev)
         fall_behind(w, t->behind_rev);
 }
 
-/* The stream's watchers one after the other: their messages leave together. The stream may end
- * in the midst of it. */
+/* The stream's watchers one after the other: their messages leave together. */
 static void flush_stream(struct flush *f, const struct watch_touched_stream *t)
 {
     struct watch_hub *h = f->h;
@@ -220,17 +246,6 @@ static void forget_flushed(struct watch_hub *h)
     buf_clear(&h->full);
     buf_shrink(&h->plain, WATCH_SCRATCH_KEEP);
     buf_shrink(&h->full, WATCH_SCRATCH_KEEP);
-}
-
-void watch_forget_gathered(struct watch_hub *h)
-{
-    for (size_t i = 0; i < h->touched.n; i++)
-        if (h->touched.v[i].w)
-            h->touched.v[i].w->touch = 0;
-    for (size_t i = 0; i < h->touched_streams.n; i++)
-        if (h->touched_streams.v[i].s)
-            h->touched_streams.v[i].s->touch = 0;
-    forget_flushed(h);
 }
 
 bool watch_hub_flush_some(struct watch_hub *h, size_t bytes)
@@ -287,15 +302,16 @@ static void publish_locals(struct publish *p)
     vec_shrink(&h->local_hits);
 }
 
-void watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev)
+bool watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev)
 {
     struct publish p = {.h = h, .ev = ev, .n = n, .rev = rev};
 
     assert(!h->publishing);
     h->publishing = true;
-    publish_streams(&p);
+    const bool held = publish_streams(&p);
     publish_locals(&p);
     h->publishing = false;
+    return held;
 }
 
 /* --- many at once --- */
@@ -385,6 +401,7 @@ void watch_hub_replace_store(struct watch_hub *h, struct mvcc *m, int64_t last_r
 {
     watch_hub_flush(h);
     h->conf.mvcc = m;
+    watch_cache_clear(h);
     map_for_each (e, &h->ids) {
         struct watcher *w = e->value;
         if (is_listening(w) && w->next_rev <= mvcc_revision(m))

@@ -17,6 +17,7 @@ struct watch_stream *watch_stream_new(struct watch_hub *h, struct grpc_call *c)
 
     s->hub = h;
     s->call = c;
+    buf_init(&s->deferred, SIZE_MAX);
     list_init(&s->synced);
     list_init(&s->behind);
     list_init(&s->feed_link);
@@ -45,12 +46,10 @@ void watch_stream_free(struct watch_stream *s)
     if (!s)
         return;
     struct watch_hub *h = s->hub;
-    if (h->asking == s)
-        h->asking = NULL;
     if (h->outbox.s == s)
         h->outbox.s = NULL;
-    if (h->paused.w && h->paused.w->stream == s)
-        watch_feed_clear(h);
+    watch_response_clear(s);
+    buf_deinit(&s->deferred);
     if (s->touch)
         h->touched_streams.v[s->touch - 1].s = NULL;
     s->touch = 0;
@@ -62,14 +61,15 @@ void watch_stream_free(struct watch_stream *s)
     watch_free_ended(h);
 }
 
-/* What was published before the request is sent before its answer. False: that ended the stream. */
+/* What was published before the request is sent before its answer. False: the stream has ended. */
 static bool stream_flush(struct watch_stream *s)
 {
-    struct watch_hub *h = s->hub;
-
-    h->asking = s;
-    watch_hub_flush(h);
-    return take_ptr(&h->asking) != NULL;
+    if (s->deferred.n > WATCH_DEFERRED_BYTES) {
+        watch_stream_fail(s, ERR_LIMIT);
+        return false;
+    }
+    watch_hub_flush(s->hub);
+    return true;
 }
 
 static struct watcher *find(const struct watch_stream *s, int64_t id)
@@ -179,7 +179,7 @@ void watch_stream_create(struct watch_stream *s, const struct watch_create *requ
         return;
     watcher_set_behind(w, q.start_rev);
     struct watch_budget budget = {WATCH_CREATE_RECORDS, WATCH_CATCHUP_BYTES};
-    if (!s->blocked && !watch_stream_slow(s) && s->hub->nbehind < WATCH_HERD_MIN)
+    if (!s->blocked && !s->response.w && watch_stream_room(s) && s->hub->nbehind < WATCH_HERD_MIN)
         watcher_feed(w, &budget);
 }
 
@@ -192,7 +192,10 @@ void watch_stream_cancel(struct watch_stream *s, int64_t id)
     struct watcher *w = find(s, id);
     if (!w)
         return;
-    watcher_free(w);
+    if (s->response.w == w && s->response.begun)
+        watcher_release_id(w);
+    else
+        watcher_free(w);
     watch_send_head(s, mvcc_revision(s->hub->conf.mvcc), &head);
 }
 

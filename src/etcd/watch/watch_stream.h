@@ -3,9 +3,9 @@
  * answers go to the call, in the order upstream gives: created before the first event, canceled
  * after the last.
  *
- * A stream owns its watchers. Whenever an answer cannot be given (it passes LIMIT_RESPONSE_BYTES,
- * history is damaged) the hub frees the stream and finishes the call; grpc then tells the service
- * nothing more about it.
+ * A stream owns its watchers. Whenever an answer cannot be given (it is too large for one message,
+ * history is damaged, or compacted in the middle of it) the hub frees the stream and finishes the
+ * call; grpc then tells the service nothing more about it.
  */
 #ifndef ETCD_WATCH_STREAM_H
 #define ETCD_WATCH_STREAM_H

@@ -1,0 +1,59 @@
+/*
+ * send_budget: the memory that unsent responses may take together, over all connections.
+ *
+ * Each connection has an account. As the budget fills, streams first stop queueing ahead of their
+ * clients, and then large responses wait. The server makes room for those by dropping responses
+ * that are not being read (io/server_budget.h). One thread.
+ */
+#ifndef WIRE_SEND_BUDGET_H
+#define WIRE_SEND_BUDGET_H
+
+#include "base/list.h"
+
+/* A response up to this size never waits for the budget, so writes, leases and locks go on. */
+#define SEND_SMALL_BYTES (32u * 1024)
+/* A connection that holds less than this, a few writes to its socket, is keeping up. */
+#define SEND_BACKLOG_BYTES (1024u * 1024)
+/* What all streams may be given between two flushes. Copying it takes a few milliseconds. */
+#define SEND_BURST_BYTES (8u * 1024 * 1024)
+/* It takes this many connections to make others wait, however large their responses are. */
+#define SEND_SHARES 4
+
+struct http_peer;
+struct send_account;
+
+struct send_budget {
+    size_t max, used; /* Bytes. */
+    size_t capped;    /* As used, but no account counts for more than one share of max. */
+    size_t burst;     /* Bytes given to streams since the last flush. */
+    uint64_t refusals, drops;
+    /* The server sets these. socket_room returns the bytes that the next write will take. */
+    struct send_account *(*account_of)(const struct http_peer *peer);
+    size_t (*socket_room)(struct send_account *a);
+    void (*flush_soon)(struct send_account *a);
+};
+
+struct send_account {
+    struct send_budget *budget; /* With NULL nothing is counted, and everything is granted. */
+    size_t buffered;            /* Bytes in the connection's own buffers. */
+    size_t relayed;             /* Bytes that the gateway has still to turn into JSON. */
+    struct list waiting;        /* The calls of grpc_call_await_room. */
+};
+
+enum send_grant {
+    SEND_SMALL, /* Small responses, and of a stream what its client takes at once. */
+    SEND_LARGE, /* Also a response of any size. */
+    SEND_AHEAD, /* Streams may also fill their queues. */
+};
+
+/* Decides what the connection may be given now. a may be NULL. */
+enum send_grant send_budget_grant(const struct send_account *a);
+/* Records what the connection holds. Both are 0 before the account is freed. */
+void send_account_set(struct send_account *a, size_t buffered, size_t relayed);
+
+static inline size_t send_account_held(const struct send_account *a)
+{
+    return a->buffered + a->relayed;
+}
+
+#endif

@@ -1,0 +1,181 @@
+/*
+ * Reads history for watchers that are behind, as chunks of encoded events. Watchers with the same
+ * range and options share the chunks through a small cache. Nobody holds on to one: a chunk that
+ * was evicted is read again, and gives the same bytes.
+ */
+#include "etcd/watch/watch_hub_impl.h"
+
+#define CHUNK_BYTES    (128u * 1024)      /* A chunk ends with the event that passes this. */
+#define CACHE_BYTES    (8u * 1024 * 1024) /* A few fragments, or events of the largest size. */
+#define CACHE_CHUNKS   128                /* They are searched one by one. */
+#define PREV_RECORDS   8                  /* What finding a previous value costs, in records. */
+#define ENCODING_FLAGS (WATCH_NO_PUT | WATCH_NO_DELETE | WATCH_PREV_KV)
+
+int watch_history_read(struct watch_stream *s, struct watch_pos from, int64_t last_rev,
+                       int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
+{
+    return mvcc_events_from(s->hub->conf.mvcc, from.rev, from.sub, last_rev, each, ctx);
+}
+
+int watch_event_put_prev(struct mvcc *m, struct buf *out, const struct mvcc_event *ev)
+{
+    struct mvcc_kv prev;
+
+    if (!ev->is_delete && ev->kv.create_rev == ev->kv.mod_rev)
+        return watch_wire_event_put(out, ev, NULL);
+    int r = mvcc_prev(m, &ev->kv, &prev);
+    if (r < 0 && r != ERR_KEY_NOT_FOUND && r != ERR_COMPACTED)
+        return r;
+    return watch_wire_event_put(out, ev, r == 0 ? &prev : NULL);
+}
+
+int64_t watch_first_with_prev(const struct watch_hub *h)
+{
+    return MIN(mvcc_compact_revision(h->conf.mvcc) + 1, mvcc_pinned(h->conf.mvcc) ?: INT64_MAX);
+}
+
+/* --- the cache --- */
+
+static size_t chunk_memory(const struct watch_chunk *c)
+{
+    return sizeof *c + c->key.n + c->end.n + c->bytes.cap + c->events.cap * sizeof *c->events.v;
+}
+
+static void chunk_free(struct watch_chunk *c)
+{
+    buf_deinit(&c->bytes);
+    free(c->events.v);
+    free(c);
+}
+
+static void evict_oldest(struct watch_cache *cache)
+{
+    struct watch_chunk *c = container_of(cache->chunks.prev, struct watch_chunk, link);
+
+    list_del(&c->link);
+    cache->n--;
+    cache->bytes -= chunk_memory(c);
+    chunk_free(c);
+}
+
+void watch_cache_clear(struct watch_hub *h)
+{
+    while (h->cache.n)
+        evict_oldest(&h->cache);
+}
+
+static void cache_add(struct watch_cache *cache, struct watch_chunk *c)
+{
+    cache->bytes += chunk_memory(c);
+    while (cache->n && (cache->n == CACHE_CHUNKS || cache->bytes > CACHE_BYTES))
+        evict_oldest(cache);
+    cache->n++;
+    list_add_head(&cache->chunks, &c->link);
+}
+
+const struct watch_chunk *watch_cache_find(const struct watcher *w, struct watch_pos at)
+{
+    struct watch_hub *h = w->stream->hub;
+    const int64_t first_with_prev = watch_first_with_prev(h);
+
+    if (h->cache.first_with_prev != first_with_prev)
+        watch_cache_clear(h);
+    h->cache.first_with_prev = first_with_prev;
+    list_for_each (it, &h->cache.chunks) {
+        struct watch_chunk *c = container_of(it, struct watch_chunk, link);
+        if (!watch_pos_before(at, c->from) && watch_pos_before(at, c->to) &&
+            c->flags == (w->flags & ENCODING_FLAGS) && slice_eq(c->key, w->key.key) &&
+            slice_eq(c->end, w->key.end)) {
+            list_del(&c->link);
+            list_add_head(&h->cache.chunks, &c->link);
+            return c;
+        }
+    }
+    return NULL;
+}
+
+/* --- reading --- */
+
+struct reading {
+    const struct watcher *w;
+    struct watch_chunk *chunk;
+    struct watch_pos until;
+    struct watch_budget *budget;
+};
+
+/* The chunk is valid up to its `to` whenever this returns, with whatever result. */
+static int read_event(void *ctx, const struct mvcc_event *ev)
+{
+    struct reading *x = ctx;
+    struct watch_chunk *c = x->chunk;
+    const struct watcher *w = x->w;
+
+    c->to = (struct watch_pos){ev->kv.mod_rev, ev->sub};
+    if (!x->budget->records || c->bytes.n >= CHUNK_BYTES || !watch_pos_before(c->to, x->until))
+        return 1;
+    x->budget->records--;
+    if (watcher_wants(w, ev) && watch_key_holds(&w->key, ev->kv.key)) {
+        const bool prev = w->flags & WATCH_PREV_KV;
+        const size_t offset = c->bytes.n;
+        int r = prev ? watch_event_put_prev(w->stream->hub->conf.mvcc, &c->bytes, ev)
+                     : watch_wire_event_put(&c->bytes, ev, NULL);
+        if (r < 0)
+            return r;
+        *vec_push(&c->events) = (struct watch_chunk_event){c->to, offset};
+        watch_budget_take(x->budget, prev ? PREV_RECORDS : 0, c->bytes.n - offset);
+    }
+    c->to.sub++;
+    return 0;
+}
+
+static struct watch_chunk *chunk_new(const struct watcher *w, struct watch_pos at)
+{
+    struct watch_chunk *c = xcalloc(1, sizeof *c + w->key.key.n + w->key.end.n);
+
+    memcpy(c->range, w->bytes, w->key.key.n + w->key.end.n);
+    c->key = slice_of(c->range, w->key.key.n);
+    c->end = slice_of(c->range + c->key.n, w->key.end.n);
+    c->flags = w->flags & ENCODING_FLAGS;
+    c->from = c->to = at;
+    buf_init(&c->bytes, SIZE_MAX);
+    return c;
+}
+
+int watch_chunk_get(const struct watcher *w, struct watch_pos at, struct watch_pos until,
+                    struct watch_budget *budget, const struct watch_chunk **ret)
+{
+    assert(watch_pos_before(at, until));
+    *ret = watch_cache_find(w, at);
+    if (*ret)
+        return 0;
+    if (!budget->records || !budget->bytes)
+        return -EWOULDBLOCK;
+    struct watch_chunk *c = chunk_new(w, at);
+    struct reading x = {w, c, until, budget};
+    int r = watch_history_read(w->stream, at, until.rev - !until.sub, read_event, &x);
+    if (r == 0)
+        c->to = until;
+    if (!watch_pos_before(at, c->to)) {
+        assert(r < 0);
+        chunk_free(c);
+        watch_budget_take(budget, WATCH_STEP_PER_WAITER, 0);
+        return r;
+    }
+    cache_add(&w->stream->hub->cache, c);
+    *ret = c;
+    return 0;
+}
+
+size_t watch_chunk_seek(const struct watch_chunk *c, struct watch_pos at)
+{
+    size_t low = 0, high = c->events.n;
+
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (watch_pos_before(c->events.v[middle].pos, at))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
