@@ -101,26 +101,6 @@ int snapshot_is_database(const char *path, struct err *e)
     return kind == ETCD_FILE_LMDB || kind == ETCD_FILE_BBOLT;
 }
 
-/* The copied file has no mark beside it yet: its newest root is whole, the sum has just shown that.
- */
-static int mark_newest(int fd, const char *db_path, struct err *e)
-{
-    cleanup_free char *mark_path = xasprintf("%s-mark", db_path);
-    cleanup_close int mark_fd = -1;
-    struct db_root_page pages[2];
-    int r = fsync(fd) < 0 ? -errno : db_root_read(fd, pages);
-    const struct db_root_page *newest = r == 0 ? db_root_newest(pages) : NULL;
-
-    if (!newest)
-        return err_set(e, r < 0 ? r : ERR_FORMAT, "'%s' holds no store", db_path);
-    r = db_mark_open(mark_path, &mark_fd, e);
-    if (r < 0)
-        return r;
-    struct db_mark mark = {.n = 1, .roots = {newest->root}};
-    r = db_mark_write(mark_fd, &mark, true);
-    return r < 0 ? err_set(e, r, "write '%s'", mark_path) : 0;
-}
-
 int snapshot_extract(const char *snapshot, const char *db_path, bool skip_sum, struct err *e)
 {
     cleanup_close int out = open(db_path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -128,7 +108,7 @@ int snapshot_extract(const char *snapshot, const char *db_path, bool skip_sum, s
     if (out < 0)
         return err_set(e, -errno, "make '%s'", db_path);
     int r = copy_checked(snapshot, out, skip_sum, e);
-    return r < 0 ? r : mark_newest(out, db_path, e);
+    return r < 0 ? r : db_root_mark_newest(out, db_path, e);
 }
 
 int snapshot_store_open(const struct db_conf *conf, struct db **ret_db, struct mvcc **ret_m,

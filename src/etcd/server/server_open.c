@@ -409,6 +409,7 @@ int server_open_store(struct server *s, struct err *e)
                          .map_bytes = quota && quota <= DB_MAP_QUOTA_MAX
                                           ? MAX(quota * DB_MAP_FACTOR, DB_MAP_MIN)
                                           : DB_MAP_DISK,
+                         .random_reads = true,
                          .unsafe_no_fsync = s->conf->unsafe_no_fsync};
     uint64_t seed[2] = {rng_u64(&s->rng), rng_u64(&s->rng)};
     int r = db_open(&dc, &s->db, e);

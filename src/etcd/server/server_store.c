@@ -271,6 +271,7 @@ static void checkpoint_wait(struct server *s)
 {
     if (!db_checkpoint_pending(s->db))
         return;
+    db_checkpoint_hurry(s->db);
     s->machine->wait(s->machine, &s->checkpoint.synced);
     checkpoint_finish(s);
 }
@@ -281,6 +282,10 @@ bool server_checkpoint_within(struct server *s)
         return false;
     if (db_changes(s->db) < CHECKPOINT_CHANGES && db_change_bytes(s->db) < CHECKPOINT_BYTES)
         return true;
+    /* Background steps pause at half of the limits, so clients have written the rest. */
+    if (db_changes(s->db) > CHECKPOINT_CHANGES_MAX / 4 * 3 ||
+        db_change_bytes(s->db) > CHECKPOINT_BYTES)
+        db_checkpoint_hurry(s->db);
     if (server_store_lags(s) && s->started)
         return false;
     if (server_store_lags(s))
@@ -295,6 +300,7 @@ void server_checkpoint_now(struct server *s)
         return;
     checkpoint_wait(s);
     checkpoint_begin(s, server_now_ns(s));
+    db_checkpoint_hurry(s->db);
     checkpoint_sync(s);
     uv_sem_wait(&s->checkpoint.synced);
     checkpoint_finish(s);
@@ -385,6 +391,8 @@ void server_spare_maybe(struct server *s)
 
 /* --- the background check --- */
 
+#define CHECK_FAULTS_MAX 30000 /* These occupy a cloud volume for ten seconds. */
+
 struct check_job {
     struct server *server;
     MDB_txn *view;
@@ -395,7 +403,7 @@ static int check_run(void *arg)
 {
     struct check_job *j = arg;
 
-    return mvcc_check(j->server->db, j->view, NULL, NULL, &j->err);
+    return mvcc_check_within(j->server->db, j->view, CHECK_FAULTS_MAX, &j->err);
 }
 
 static void alarm_done(void *ctx, int code, const ProtobufCMessage *response)
@@ -430,9 +438,9 @@ static void check_done(void *arg, int result)
                       "it again" REPLACE_IN_FLEET
                     : "stop the member, move its data directory aside, and restore a snapshot"));
         server_raise_corrupt(s, s->member_id);
-    } else if (result == 0) {
-        log_info("etcdserver", "all stored data verified",
-                 LOG_U64("keys", mvcc_key_count(s->mvcc)));
+    } else if (result >= 0) {
+        log_info("etcdserver", "all stored data verified", LOG_U64("keys", mvcc_key_count(s->mvcc)),
+                 LOG_STR("scope", result ? "checksums" : "checksums and references"));
     } else if (result != ERR_STOPPED) {
         log_warn("etcdserver", "stored data could not be verified; the next check tries again",
                  LOG_STR("error", j->err.msg[0] ? j->err.msg : err_text(result)));

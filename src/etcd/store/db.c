@@ -89,6 +89,7 @@ int db_note_commit(struct db *db)
     db->last = *newest;
     db->cache_is_current = false;
     db->free_pages_known = false;
+    db->used_pages = db_count_used_pages(db);
     r = db_root_extend(db->fd, newest);
     if (r < 0)
         return r;
@@ -149,9 +150,8 @@ static void watch_faults(const struct db *db)
 
 int db_env_make(struct db *db, unsigned more_flags)
 {
-    /* No MDB_NORDAHEAD: the kernel stops reading ahead by itself where it does not help, and a
-     * cold scan or check is several times faster with it. */
-    unsigned flags = MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOTLS | more_flags;
+    unsigned flags =
+        MDB_NOSUBDIR | MDB_NOSYNC | MDB_NOTLS | (db->random_reads ? MDB_NORDAHEAD : 0) | more_flags;
     int rc = mdb_env_create(&db->env);
 
     if (rc)
@@ -264,6 +264,7 @@ static struct db *db_new(const struct db_conf *conf, uint64_t map_bytes)
     db->mark_path = xasprintf("%s-mark", conf->path);
     db->temp_path = xasprintf("%s-compacting", conf->path);
     db->map_bytes = map_bytes;
+    db->random_reads = conf->random_reads;
     db->sync = !conf->unsafe_no_fsync;
     db->fd = db->mark_fd = -1;
     pthread_mutex_init(&db->lock, NULL);
@@ -315,6 +316,8 @@ void db_close(struct db *db)
     db_env_close(db);
     if (db->mark_fd >= 0)
         close(db->mark_fd);
+    buf_deinit(&db->free_before);
+    buf_deinit(&db->free_after);
     free(db->path);
     free(db->mark_path);
     free(db->temp_path);

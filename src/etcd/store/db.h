@@ -53,6 +53,8 @@ struct db_conf {
     const char *path;   /* file; "<path>-lock" and "<path>-mark" stand beside it */
     uint64_t map_bytes; /* address space, not memory; larger than the quota */
     bool unsafe_no_fsync;
+    /* A page fault reads one page, and not up to 8 MB around it. Scans call db_read_ahead. */
+    bool random_reads;
 };
 
 /* Whose the files at path are: 0 when there are none or they are ours (also damaged, which db_open
@@ -99,12 +101,17 @@ int db_checkpoint_begin(struct db *db);
 bool db_checkpoint_pending(const struct db *db); /* begun, not ended */
 int db_checkpoint_sync(struct db *db,
                        struct err *e); /* any thread; durations for metrics are the caller's */
+/* A sync spreads its writes over time on a slow disk. This ends that for the pending checkpoint. */
+void db_checkpoint_hurry(struct db *db);
 void db_checkpoint_end(struct db *db);
 /* As file_write_back, after each commit to a file that is synced only once it is complete. */
 int db_write_back(struct db *db);
 /* Unmaps the pages that the kernel has mapped along with a record that nobody reads again. All
  * pointers stay valid. Only the thread that writes may call it. */
 void db_pages_release_around(struct db *db, const void *record);
+/* Announces that this thread is about to read a value that LMDB has returned. If it is large, or
+ * follows the table's last ones in the file, the kernel is asked for it and for what comes next. */
+void db_read_ahead(const struct db *db, enum db_table t, struct slice value);
 /* begin + sync + end, blocking. For start, stop, tests, tools. */
 int db_checkpoint(struct db *db, struct err *e);
 /* Puts and deletes since the last commit, and the bytes of their keys and values: when to
@@ -146,15 +153,17 @@ int db_copy(struct db *db, const struct db_root_page *root, int fd, const atomic
 int db_copy_fits(struct db *db, uint64_t bytes);
 
 /* The same as db_copy without a copy, while the view is open all the time: n bytes at offset `at`,
- * a multiple of DB_READ_STEP, of the file that db_copy would write. Asks the disk for what follows.
- * 0, or a negated errno. */
+ * a multiple of DB_READ_STEP, of the file that db_copy would write. It blocks. With a buffer of
+ * db_read_buffer, it adds nothing to the page cache. 0, or a negated errno. */
 #define DB_READ_STEP 4096u
 int db_read_copy(const struct db *db, const struct db_root_page *root, void *ret, size_t n,
                  uint64_t at);
+/* Returns n bytes, a multiple of DB_READ_STEP, that are aligned to it. The caller frees them. */
+uint8_t *db_read_buffer(size_t n);
 uint64_t db_copy_bytes(const struct db_root_page *root); /* its length */
 
 uint64_t db_size(struct db *db);        /* bytes of the file at the last commit */
-uint64_t db_size_in_use(struct db *db); /* without free pages; counted once a commit */
+uint64_t db_size_in_use(struct db *db); /* without free pages */
 /* Returns an upper estimate of the bytes in use, at the last commit, that upstream's file would not
  * need for the same data. Most are the index, which upstream keeps in memory. */
 uint64_t db_format_overhead(const struct db *db);

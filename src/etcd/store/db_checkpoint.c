@@ -10,7 +10,14 @@ static int commit(struct db *db)
     MDB_txn *txn = take_ptr(&db->txn);
 
     db_note_key_pages(db, txn);
+    MDB_txn *before = NULL;
+    if (db->sync)
+        (void)mdb_txn_begin(db->env, NULL, MDB_RDONLY, &before);
     int rc = mdb_txn_commit(txn);
+    if (before && rc == 0)
+        db_note_reused(db, before);
+    if (before)
+        mdb_txn_abort(before);
     if (rc)
         return db_error(rc);
     int r = db_note_commit(db);
@@ -36,6 +43,7 @@ int db_checkpoint_begin(struct db *db)
         db->changes = 0;
         db->change_bytes = 0;
     }
+    db->hurried = false;
     db->sync_result = NOT_SYNCED;
     db->sync_state = DB_SYNC_BEGUN;
     return 0;
@@ -53,9 +61,10 @@ static int sync_and_mark(struct db *db, struct err *e)
     if (!db->sync_needed)
         return 0;
     db_pages_release(db);
-    if (db->sync && fdatasync(db->fd) < 0)
-        return err_set(e, -errno, "sync '%s'", db->path);
-    int r = db_mark_write(db->mark_fd, &mark, db->sync);
+    int r = db_write_reused(db);
+    if (r < 0 || (db->sync && fdatasync(db->fd) < 0))
+        return err_set(e, r ?: -errno, "sync '%s'", db->path);
+    r = db_mark_write(db->mark_fd, &mark, db->sync);
     if (r < 0)
         return err_set(e, r, "write '%s'", db->mark_path);
     db->mark = mark;
@@ -87,6 +96,7 @@ int db_checkpoint(struct db *db, struct err *e)
     assert(r <= 0);
     if (r < 0)
         return err_set(e, r, "commit to '%s'", db->path);
+    db_checkpoint_hurry(db);
     r = db_checkpoint_sync(db, e);
     db_checkpoint_end(db);
     return r;

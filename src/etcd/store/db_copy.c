@@ -3,12 +3,13 @@
 #include <fcntl.h>
 #include <sys/sendfile.h>
 
+#include "base/file.h"
+
 #define COPY_SPARE                                                                                 \
     (64u * 1024 * 1024) /* room that has to be left on the disk: what is written meanwhile must    \
                            not be refused for a copy. A log segment takes 16 MiB of it, the rest   \
                            is for what the store reserves as it grows */
-#define READ_AHEAD (2u * 1024 * 1024) /* what a reader without a copy will want next */
-#define COPY_STEP  (4u * 1024 * 1024) /* bytes between two looks at whether to stop */
+#define COPY_STEP (1u << 20) /* bytes between two write-backs, and looks at whether to stop */
 
 struct copy {
     struct db *db;
@@ -50,6 +51,9 @@ static int copy_range(struct copy *c, uint64_t from, uint64_t to)
             return ERR_DATA_DAMAGED; /* the file was as long as its root says at the commit */
         if (n > 0)
             copied(c, (uint64_t)n);
+        const int r = file_write_back(c->fd);
+        if (r < 0)
+            return r;
     }
     return 0;
 }
@@ -81,15 +85,34 @@ uint64_t db_copy_bytes(const struct db_root_page *root)
     return (root->last_page + 1) * root->page_bytes;
 }
 
+uint8_t *db_read_buffer(size_t n)
+{
+    uint8_t *p = aligned_alloc(DB_READ_STEP, n);
+
+    if (!p)
+        abort();
+    return p;
+}
+
+/* Through the page cache, a large file would evict the pages that requests need. The kernel first
+ * writes the dirty pages of the range. Not every file system can do this. */
+static bool read_direct(const struct db *db, void *ret, size_t n, uint64_t at)
+{
+    cleanup_free char *path = xasprintf("/proc/self/fd/%d", db->fd);
+    cleanup_close int fd = open(path, O_RDONLY | O_DIRECT | O_CLOEXEC);
+
+    return fd >= 0 && pread(fd, ret, n, (off_t)at) == (ssize_t)n;
+}
+
 int db_read_copy(const struct db *db, const struct db_root_page *root, void *ret, size_t n,
                  uint64_t at)
 {
     assert(at % DB_READ_STEP == 0);
-    if (at % (READ_AHEAD / 2) == 0)
-        (void)posix_fadvise(db->fd, (off_t)at, READ_AHEAD, POSIX_FADV_WILLNEED);
-    ssize_t got = pread(db->fd, ret, n, (off_t)at);
-    if (got != (ssize_t)n)
-        return got < 0 ? -errno : ERR_DATA_DAMAGED;
+    if (!read_direct(db, ret, n, at)) {
+        const ssize_t got = pread(db->fd, ret, n, (off_t)at);
+        if (got != (ssize_t)n)
+            return got < 0 ? -errno : ERR_DATA_DAMAGED;
+    }
     db_root_lay_over(root, ret, n, at);
     return 0;
 }

@@ -145,6 +145,7 @@ static int copy_table(const struct db *db, MDB_txn *view, struct copy *c, enum d
     if (rc != 0)
         return rc;
     while (rc == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
+        db_read_ahead(db, t, slice_of(value.mv_data, value.mv_size));
         c->bytes += key.mv_size + value.mv_size;
         rc = mdb_put(c->txn, c->dbi[t], &key, &value, MDB_APPEND) ?: copy_commit_maybe(db, c);
     }

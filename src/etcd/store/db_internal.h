@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/buf.h"
 #include "etcd/store/db.h"
 #include "etcd/store/db_root.h"
 
@@ -25,7 +26,7 @@ struct db {
     char *mark_path;
     char *temp_path; /* of db_compact_file */
     uint64_t map_bytes;
-    bool sync;
+    bool sync, random_reads;
 
     MDB_env *env;               /* NULL only when reopening failed: every call fails from then on */
     MDB_dbi dbi[DB_TABLES_ALL]; /* 0: not there */
@@ -47,8 +48,8 @@ struct db {
     /* The last commit. */
     struct db_root_page last;
     uint64_t file_bytes;
-    uint64_t free_pages;   /* of them those that the next transaction may take: */
-    uint64_t usable_pages; /* what an open view or the commit before shows stays */
+    uint64_t used_pages;
+    uint64_t usable_pages; /* These are free, and no view or earlier commit shows them. */
     bool free_pages_known;
     uint64_t reserved_end;           /* offset up to which the file system holds room for us */
     bool disk_is_roomy;              /* as of db_note_free_space */
@@ -63,6 +64,11 @@ struct db {
     atomic_bool cache_is_current; /* It knows the last commit. */
 
     struct db_defrag *defrag; /* NULL unless one of db_defrag.h is running. */
+
+    /* db_write_back.c: page numbers from the free list, before and after the pending commit. */
+    struct buf free_before, free_after;
+    uint64_t slow_until_ns;
+    atomic_bool hurried;
 
     struct db_mark mark;
     enum db_sync_state sync_state; /* loop's thread */
@@ -96,6 +102,10 @@ void db_pages_begin(struct db *db);
 void db_pages_release(struct db *db);
 /* Unmaps all pages, after a thread has read the whole file. Any thread, while it holds a view. */
 void db_pages_release_all(struct db *db);
+/* Notes which free pages the last commit has used. The transaction shows the commit before it. */
+void db_note_reused(struct db *db, MDB_txn *before);
+/* Writes those pages to the disk in batches. It blocks, and returns 0 or a negated errno. */
+int db_write_reused(struct db *db);
 /* Returns 0 if the file may be closed or replaced now, else -EBUSY or -EIO. */
 int db_check_idle(const struct db *db, struct err *e);
 /* Copies the view's records into full pages of a new file at temp_path. Any thread may call it. It
@@ -105,6 +115,8 @@ int db_write_compacted(struct db *db, MDB_txn *view, struct err *e);
 int db_take_compacted(struct db *db, struct err *e);
 /* Returns the bytes of address space to map, fewer than asked for if the process is short of it. */
 uint64_t db_map_bytes(const struct db_conf *conf);
+/* Returns the pages of the last commit that are not free. The caller holds the lock. */
+uint64_t db_count_used_pages(const struct db *db);
 /* Counts db->key_pages and the overhead, in a transaction that is about to be committed. */
 void db_note_key_pages(struct db *db, MDB_txn *txn);
 /* Gives the room that db_reserve holds behind the end of the file back to the file system. */

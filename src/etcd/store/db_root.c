@@ -202,3 +202,21 @@ int db_root_extend(int fd, const struct db_root_page *p)
         return -errno;
     return 0;
 }
+
+int db_root_mark_newest(int fd, const char *db_path, struct err *e)
+{
+    cleanup_free char *mark_path = xasprintf("%s-mark", db_path);
+    cleanup_close int mark_fd = -1;
+    struct db_root_page pages[2];
+    int r = fsync(fd) < 0 ? -errno : db_root_read(fd, pages);
+    const struct db_root_page *newest = r == 0 ? db_root_newest(pages) : NULL;
+
+    if (!newest)
+        return err_set(e, r < 0 ? r : ERR_FORMAT, "'%s' holds no store", db_path);
+    r = db_mark_open(mark_path, &mark_fd, e);
+    if (r < 0)
+        return r;
+    struct db_mark mark = {.n = 1, .roots = {newest->root}};
+    r = db_mark_write(mark_fd, &mark, true);
+    return r < 0 ? err_set(e, r, "write '%s'", mark_path) : 0;
+}

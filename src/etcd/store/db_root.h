@@ -28,6 +28,9 @@ const struct db_root_page *db_root_newest(const struct db_root_page pages[2]);
 /* Makes a marked root the one LMDB will take, and checks that the file is as long as its pages.
  * ERR_DATA_DAMAGED with advice when the file holds no marked root or is cut. */
 int db_root_settle(int fd, const char *path, const struct db_mark *mark, struct err *e);
+/* Syncs a copy that is known to be complete, and makes the mark beside db_path that db_open needs.
+ * Returns 0, ERR_FORMAT if the file has no root, or another failure; each is told in e. */
+int db_root_mark_newest(int fd, const char *db_path, struct err *e);
 /* Writes root as both root records: of a new file, into which the pages are copied. */
 int db_root_write(int fd, const struct db_root_page *root);
 /* Puts the same two records where they belong among the n bytes at offset `at` of such a file. */

@@ -85,12 +85,11 @@ static int count_free_pages(struct db *db)
     int rc = mdb_txn_begin(db->env, NULL, MDB_RDONLY, &view);
     if (rc)
         return db_error(rc);
-    db->free_pages = db->usable_pages = 0;
+    db->usable_pages = 0;
     rc = mdb_cursor_open(view, 0 /* the free list's handle */, &c);
     if (!rc) {
         while ((rc = mdb_cursor_get(c, &k, &v, MDB_NEXT)) == 0 && k.mv_size >= 8 &&
                v.mv_size >= 8) {
-            db->free_pages += get_le64(v.mv_data);
             if (get_le64(k.mv_data) < oldest)
                 db->usable_pages += get_le64(v.mv_data);
         }
@@ -106,17 +105,31 @@ static void know_free_pages(struct db *db)
     if (db->free_pages_known || !db->env)
         return;
     if (count_free_pages(db) < 0)
-        db->free_pages = db->usable_pages = 0;
+        db->usable_pages = 0;
     db->free_pages_known = true;
+}
+
+/* The free list may be long and uncached, but each tree knows its size. The handles 0 and 1 are
+ * those of LMDB's own trees. */
+uint64_t db_count_used_pages(const struct db *db)
+{
+    uint64_t pages = 2; /* These hold the roots. */
+    MDB_txn *view;
+    MDB_stat st;
+
+    if (mdb_txn_begin(db->env, NULL, MDB_RDONLY, &view) != 0)
+        return db->last.last_page + 1;
+    for (MDB_dbi dbi = 0; dbi < 2 + DB_TABLES_ALL; dbi++)
+        if (mdb_stat(view, dbi, &st) == 0)
+            pages += st.ms_branch_pages + st.ms_leaf_pages + st.ms_overflow_pages;
+    mdb_txn_abort(view);
+    return MIN(pages, db->last.last_page + 1);
 }
 
 uint64_t db_size_in_use(struct db *db)
 {
     DB_LOCKED(db);
-    uint64_t pages = db->last.last_page + 1;
-
-    know_free_pages(db);
-    return (pages - MIN(db->free_pages, pages)) * db->last.page_bytes;
+    return db->used_pages * db->last.page_bytes;
 }
 
 /* An upper estimate of what the file may grow by: the new bytes in pages that may end half full,

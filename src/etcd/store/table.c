@@ -87,6 +87,8 @@ int table_find(const struct table_reader *r, enum db_table t, struct slice key, 
     if (!is_cached(r, t, key, DB_REACH_KEY))
         return -EWOULDBLOCK;
     const int rc = db_get_in(r->db, r->txn, t, key, ret);
+    if (rc == 0 && !r->misses)
+        db_read_ahead(r->db, t, *ret);
     return rc == 0 && r->misses && !db_value_is_cached(r->db, *ret, r->misses) ? -EWOULDBLOCK : rc;
 }
 
@@ -125,8 +127,12 @@ static int move_if_cached(const struct table_reader *r, enum db_table t, MDB_cur
 int table_move(const struct table_reader *r, enum db_table t, MDB_cursor *c, MDB_val *key,
                MDB_val *value, MDB_cursor_op op)
 {
-    if (!r->misses)
-        return mdb_cursor_get(c, key, value, op);
+    if (!r->misses) {
+        const int rc = mdb_cursor_get(c, key, value, op);
+        if (rc == 0)
+            db_read_ahead(r->db, t, slice_of(value->mv_data, value->mv_size));
+        return rc;
+    }
     const int rc = move_if_cached(r, t, c, key, value, op);
     if (rc || db_value_is_cached(r->db, slice_of(value->mv_data, value->mv_size), r->misses))
         return rc;

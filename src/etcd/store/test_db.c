@@ -297,12 +297,11 @@ static void free_pages_that_a_view_shows_are_no_room(void **state)
         store_put(s, S("x"), S(""), 0);
         store_checkpoint(s);
     }
-    (void)db_size_in_use(s->db);
-    uint64_t free_pages = s->db->free_pages;
+    assert_int_equal(db_reserve(s->db, FIXTURE_MAP_BYTES), ERR_NO_SPACE); /* It counts them. */
+    uint64_t free_pages = s->db->last.last_page + 1 - s->db->used_pages;
     assert_true(free_pages > 20 && s->db->usable_pages < free_pages / 2);
     db_view_end(s->db, view);
-    (void)db_size_in_use(s->db);
-    assert_int_equal(s->db->free_pages, free_pages);
+    assert_int_equal(db_reserve(s->db, FIXTURE_MAP_BYTES), ERR_NO_SPACE);
     assert_true(s->db->usable_pages > free_pages / 2);
 }
 
