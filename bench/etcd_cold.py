@@ -3,6 +3,7 @@
 It needs root, and free disk space of 2.3 times --cold-gb. Each row begins with a new process and an empty page cache.
 The kernel throttles reads and writes apart, so each direction gets the volume's whole limit; the table has their sum.
 With version 1 of cgroups, it throttles only the writes that the member syncs or starts itself.
+The backup and the new member write to the same real disk, outside the first member's limits.
 """
 import contextlib
 import os
@@ -16,7 +17,7 @@ import time
 from common import BUILD, number, program, say
 from etcd_large import expect, meanwhile
 from harness.cluster import Member
-from harness.server import SCRATCH
+from harness.server import READY, SCRATCH
 from harness.wait import until
 
 MEMORY_BYTES, IOPS, BYTES_PER_S = 256 << 20, 3000, 125_000_000
@@ -26,6 +27,7 @@ HOT_KEYS, RATE = 1000, 200
 LISTERS = 4
 OLD_VERSIONS = 20_000
 ROW_S = 15
+SYNC_EVERY_MS = 20
 KILL_AFTER_S = 30  # The log that a start reads is then nearly at its longest.
 PATIENCE_S = 3600
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
@@ -175,23 +177,22 @@ def compact(member, keys):
 
 
 def backup(member, keys):
-    with tempfile.TemporaryDirectory(dir=member.dir) as folder:
-        subprocess.run([os.environ["OUR_ETCDCTL"], f"--endpoints={member.url}", "snapshot", "save", f"{folder}/backup"],
-                       check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([os.environ["OUR_ETCDCTL"], f"--endpoints={member.url}", "snapshot", "save", f"{member.scratch}/backup"],
+                   check=True, stdout=subprocess.DEVNULL)
 
 
 def join(member, keys):
-    with tempfile.TemporaryDirectory(dir=member.dir) as folder:
-        new = Member(name="new", binary=member.binary, args=member.args, directory=folder)
-        new.state, new.cluster = "existing", f"{member.cluster},new={new.peer_url}"
-        added = member.api.MemberAdd(peerURLs=[new.peer_url], isLearner=True).member
-        with confined(new):
-            new.wait_ready(PATIENCE_S)
-            revision = member.api.Status().header.revision
-            until(lambda: new.api.Status().header.revision >= revision, PATIENCE_S, pause=0.1)
-            expect("keys of the new member", count(new), keys)
-            expect("snapshots that it needed", new.log.count("applied snapshot"), 1)
-        member.api.MemberRemove(ID=added.ID)
+    new = Member(name="new", binary=member.binary, args=member.args, directory=member.scratch)
+    new.state, new.cluster = "existing", f"{member.cluster},new={new.peer_url}"
+    new.log_path = member.dir / "new.log"
+    added = member.api.MemberAdd(peerURLs=[new.peer_url], isLearner=True).member
+    with confined(new):
+        until(lambda: READY in new.fresh_log() or not new.alive(), PATIENCE_S, pause=0.5)
+        revision = member.api.Status().header.revision
+        until(lambda: new.api.Status().header.revision >= revision, PATIENCE_S, pause=0.1)
+        expect("keys of the new member", count(new), keys)
+        expect("snapshots that it needed", new.fresh_log().count("applied snapshot"), 1)
+    member.api.MemberRemove(ID=added.ID)
 
 
 ROWS = {"alone": ("nothing else", alone),
@@ -205,20 +206,37 @@ def loop_faults(member):
     return int(pathlib.Path(f"/proc/{member.pid}/task/{member.pid}/stat").read_text().rpartition(")")[2].split()[9])
 
 
+@contextlib.contextmanager
+def bare_syncs(member):
+    """Afterwards the list has the 99th percentile of a put's sync outside the limits, in ms: the real disk's share."""
+    ms, waits = [], []
+    with open(f"{member.scratch}/syncs", "wb", buffering=0) as f:
+        def sync(api):
+            began = time.monotonic()
+            os.pwrite(f.fileno(), bytes(4096), 0)
+            os.fdatasync(f)
+            took_ms = round((time.monotonic() - began) * 1000)
+            waits.extend(range(took_ms, -1, -SYNC_EVERY_MS))  # An open loop would have started others meanwhile.
+            time.sleep(SYNC_EVERY_MS / 1000)
+        with meanwhile(member, sync):
+            yield ms
+    ms.append(sorted(waits)[len(waits) * 99 // 100])
+
+
 def row(member, keys, text, work):
     if work is compact:
         scatter(member, keys)
-    with confined(member) as limits:
+    with tempfile.TemporaryDirectory(dir=member.dir) as member.scratch, confined(member) as limits:
         def counters():
             return time.monotonic(), loop_faults(member), member.api.Status().raftTerm, *limits.disk_use()
 
         member.wait_ready(PATIENCE_S)
-        with hot_load(member, keys) as ms:
+        with hot_load(member, keys) as ms, bare_syncs(member) as bare:
             before = counters()
             work(member, keys)
             seconds, faults, elections, operations, size = (b - a for a, b in zip(before, counters()))
     expect("elections", elections, 0)
-    cells = [text, number(seconds, "s"), *(number(v, "ms") for v in ms), f"{faults:,}",
+    cells = [text, number(seconds, "s"), *(number(v, "ms") for v in ms + bare), f"{faults:,}",
              f"{operations / seconds:,.0f}/s, {size / seconds / 1e6:.0f} MB/s"]
     return f"| {' | '.join(cells)} |"
 
@@ -254,8 +272,8 @@ def cold(binary, args):
         if "start" in args.cold_rows:
             lines.append(starts(member, keys))
             say(lines[-1])
-        lines += ["", "| meanwhile | for | put, 99% | longest | read, 99% | longest | major faults of the event loop | disk |",
-                  "|---|--:|--:|--:|--:|--:|--:|--:|"]
+        lines += ["", "| meanwhile | for | put, 99% | longest | read, 99% | longest | a bare sync, 99% | major faults of the event loop | disk |",
+                  "|---|--:|--:|--:|--:|--:|--:|--:|--:|"]
         for name in filter(ROWS.get, args.cold_rows):
             lines.append(row(member, keys, *ROWS[name]))
             say(lines[-1])
