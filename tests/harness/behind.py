@@ -15,11 +15,13 @@ class Line:
     carried FAULT_AT bytes: a function of the piece at that place, which gives what goes on, or None for a break."""
 
     FAULT_AT = 300_000
+    BURST_S = 0.02  # It makes up for sleeps that took too long.
 
     def __init__(self, port):
         self.to, self.faults = port, []
         self.carried = 0  # bytes of requests with snapshots
         self.bytes_per_s = None  # of these, at most
+        self._busy_until = 0
         self.tells_receiver = True  # of a break
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._sockets = [self._listener]
@@ -45,8 +47,8 @@ class Line:
         count, ends = None, [source, sink]
         with contextlib.suppress(OSError):
             while piece := source.recv(1 << 16):
-                if piece.startswith(b"POST /raft/snapshot "):
-                    count, began = 0, time.monotonic()
+                if piece.startswith((b"POST /raft/snapshot ", b"POST /snapshot/chunk ")):
+                    count = 0
                 if count is not None:
                     if self.faults and count <= self.FAULT_AT < count + len(piece):
                         piece = self.faults.pop(0)(piece)
@@ -56,7 +58,8 @@ class Line:
                     count += len(piece)
                     self.carried += len(piece)
                     if self.bytes_per_s:
-                        time.sleep(max(0, began + count / self.bytes_per_s - time.monotonic()))
+                        self._busy_until = max(self._busy_until, time.monotonic() - self.BURST_S) + len(piece) / self.bytes_per_s
+                        time.sleep(max(0, self._busy_until - time.monotonic()))
                 sink.sendall(piece)
         self._end(ends)
 

@@ -5,12 +5,17 @@
  *   working (another thread: a consistent copy into an unlinked temporary file)
  *     -> sending (pieces, as fast as the client takes them) -> the SHA-256 of all before -> done
  *
+ * Another thread also reads and hashes each chunk, so working and sending take turns.
+ *
  * The copy exists so that the engine's read transaction ends with it, however slowly the client
  * reads: an open one would keep the store from reusing pages.
  *
+ * A copy of a large store would triple the disk's work and evict the page cache. So our own file is
+ * then sent as it lies, and is copied only if the client turns out to be slow.
+ *
  * Where the disk has no room for a copy, and a backup is wanted most, that transaction stays open:
- * our own file is sent as it lies, and a bbolt file is made a chunk at a time, so that working and
- * sending take turns. Then the client has to keep taking, and gives way when writes would be
+ * our own file is sent as it lies, and a bbolt file is made a chunk at a time.
+ * Then the client has to keep taking, and gives way when writes would be
  * refused for it.
  *
  * Backup.Increment, which is ours, goes the same way with an increment in the place of the copy.
@@ -34,6 +39,9 @@
 
 #define SNAPSHOT_PIECE     (32u * 1024)  /* upstream's */
 #define SNAPSHOT_QUEUE_MAX (256u * 1024) /* pieces waiting on the stream */
+#define CHUNK_BYTES        (512u * 1024) /* A sync waits 4 ms behind such a read on a cloud volume. */
+#define COPY_BYTES_MAX     (64u << 20)   /* Our own file is copied at once up to this size. */
+#define GROWTH_SHARE       8 /* Beyond it, once the file has grown by an eighth under the open view. */
 #define SNAPSHOT_SUM_BYTES 32
 #define COPIES_MAX                                                                                 \
     4 /* on disk at a time, each as large as the store: for backups, not for many who wait */
@@ -59,10 +67,13 @@ struct snapshot {
     MDB_txn *view;            /* NULL: ended */
     struct ticker ticker;     /* in its list while the view is open for sending */
     struct db_root_page root; /* what the view shows */
+    uint64_t file_bytes;      /* The store's file was so long then. */
     bool working;             /* or waits to; the fields from source to err are the worker's */
     atomic_bool gone;         /* the call, while working */
     enum source source;
+    bool copy_tried;
     int fd;
+    uint8_t *buffer; /* It holds a chunk of either file. */
     struct backup_stream *stream;
     struct slice chunk; /* what is left of it to send */
     uint64_t size;
@@ -91,6 +102,7 @@ static void snapshot_free(struct snapshot *sn)
     if (sn->fd >= 0)
         server_close_copy(sn->server, sn->fd);
     EVP_MD_CTX_free(sn->sum);
+    free(sn->buffer);
     free(sn);
 }
 
@@ -151,6 +163,8 @@ static int copy_run(void *arg)
 
     if (atomic_load(&sn->gone))
         return ERR_STOPPED;
+    sn->copy_tried = true;
+    sn->source = SOURCE_COPY;
     sn->fd = mkostemp(path, O_CLOEXEC);
     int r = sn->fd < 0 ? -errno : 0;
     if (r == 0) {
@@ -164,11 +178,28 @@ static int copy_run(void *arg)
     return formats[sn->format].stream ? formats[sn->format].stream(sn) : ERR_NO_SPACE;
 }
 
+static int read_chunk(struct snapshot *sn)
+{
+    const size_t n = MIN((uint64_t)CHUNK_BYTES, sn->size - sn->sent);
+
+    if (sn->source == SOURCE_STREAM)
+        return backup_stream_next(sn->stream, &sn->chunk);
+    sn->buffer = sn->buffer ?: db_read_buffer(CHUNK_BYTES);
+    sn->chunk = slice_of(sn->buffer, n);
+    if (sn->source == SOURCE_STORE)
+        return db_read_copy(server_db(sn->server), &sn->root, sn->buffer, n, sn->sent);
+    const ssize_t got = pread(sn->fd, sn->buffer, n, (off_t)sn->sent);
+    return got == (ssize_t)n ? 0 : got < 0 ? -errno : -EIO;
+}
+
 static int chunk_run(void *arg)
 {
     struct snapshot *sn = arg;
+    const int r = read_chunk(sn);
 
-    return backup_stream_next(sn->stream, &sn->chunk);
+    if (r == 0)
+        EVP_DigestUpdate(sn->sum, sn->chunk.p, sn->chunk.n);
+    return r;
 }
 
 /* --- on the loop --- */
@@ -183,34 +214,12 @@ static int send_blob(struct snapshot *sn, const uint8_t *p, size_t n, uint64_t r
     return grpc_call_send(sn->call, &resp.base);
 }
 
-static int read_piece(struct snapshot *sn, uint8_t *p, size_t n)
-{
-    if (sn->source == SOURCE_STORE)
-        return db_read_copy(server_db(sn->server), &sn->root, p, n, sn->sent);
-    if (sn->source == SOURCE_STREAM) {
-        memcpy(p, sn->chunk.p, n);
-        sn->chunk = slice_skip(sn->chunk, n);
-        return 0;
-    }
-    ssize_t got = pread(sn->fd, p, n, (off_t)sn->sent);
-    return got == (ssize_t)n ? 0 : got < 0 ? -errno : -EIO;
-}
-
-/* The bytes that can be sent without more work. */
-static uint64_t bytes_ready(const struct snapshot *sn)
-{
-    return sn->source == SOURCE_STREAM ? sn->chunk.n : sn->size - sn->sent;
-}
-
 static int send_piece(struct snapshot *sn)
 {
-    uint8_t piece[SNAPSHOT_PIECE];
-    size_t n = MIN(sizeof piece, bytes_ready(sn));
-    int r = read_piece(sn, piece, n);
+    const uint8_t *piece = sn->chunk.p;
+    const size_t n = MIN((size_t)SNAPSHOT_PIECE, sn->chunk.n);
 
-    if (r < 0)
-        return r;
-    EVP_DigestUpdate(sn->sum, piece, n);
+    sn->chunk = slice_skip(sn->chunk, n);
     sn->sent += n;
     sn->moved_ns = server_now_ns(sn->server);
     return send_blob(sn, piece, n, sn->size - sn->sent);
@@ -248,19 +257,40 @@ static void finish(struct snapshot *sn, int r)
 }
 
 static void work_after(void *arg, int result);
+static void copy_after(void *arg, int result);
+
+/* Whether the open view has cost so much that a copy should take its place. The copy differs only
+ * in free pages, so the stream goes on at the same offset. */
+static bool wants_copy(const struct snapshot *sn)
+{
+    return !sn->copy_tried &&
+           (db_size(server_db(sn->server)) > sn->file_bytes + sn->file_bytes / GROWTH_SHARE ||
+            server_now_ns(sn->server) - sn->moved_ns >= STALLED_NS);
+}
+
+static void work(struct snapshot *sn)
+{
+    sn->working = true;
+    if (db_views_stopped(server_db(sn->server)))
+        finish(sn, ERR_STOPPED);
+    else if (wants_copy(sn))
+        server_offload(sn->server, copy_run, copy_after, sn);
+    else if (sn->source == SOURCE_STREAM)
+        server_offload(sn->server, chunk_run, work_after, sn);
+    else
+        server_offload_short(sn->server, chunk_run, work_after, sn);
+}
 
 static void snapshot_pump(struct snapshot *sn)
 {
     int r = 0;
 
-    while (r == 0 && bytes_ready(sn) > 0 && grpc_call_queued(sn->call) < SNAPSHOT_QUEUE_MAX)
+    while (r == 0 && sn->chunk.n > 0 && grpc_call_queued(sn->call) < SNAPSHOT_QUEUE_MAX)
         r = send_piece(sn);
-    if (r < 0 || sn->sent == sn->size) {
+    if (r < 0 || sn->sent == sn->size)
         finish(sn, r);
-    } else if (bytes_ready(sn) == 0) {
-        sn->working = true;
-        server_offload(sn->server, chunk_run, work_after, sn);
-    }
+    else if (sn->chunk.n == 0)
+        work(sn);
 }
 
 /* The open view costs others: it is not for a client that has stopped taking, nor while writes are
@@ -273,6 +303,8 @@ static void watch_direct(struct ticker *t)
         return;
     if (server_disk_full(sn->server))
         finish(sn, ERR_NO_SPACE);
+    else if (wants_copy(sn))
+        work(sn);
     else if (server_now_ns(sn->server) - sn->moved_ns >= STALLED_NS)
         finish(sn, ERR_TIMEOUT);
 }
@@ -297,13 +329,16 @@ static void copy_after(void *arg, int result)
 {
     struct snapshot *sn = arg;
 
-    if (result == 0 && sn->call)
+    list_del(&sn->ticker.link);
+    if (result == 0 && sn->call && sn->sent == 0)
         log_info("snapshot", "sending database snapshot to client",
                  LOG_STR("format", formats[sn->format].name), LOG_U64("total-bytes", sn->size));
     if (result < 0 || sn->source == SOURCE_COPY) {
         end_view(sn);
     } else {
-        log_info("snapshot", "no room on the disk for a copy; sending from the store's own file");
+        if (sn->copy_tried)
+            log_info("snapshot",
+                     "no room on the disk for a copy; sending from the store's own file");
         sn->ticker.tick = watch_direct;
         server_on_tick(sn->server, &sn->ticker);
     }
@@ -348,10 +383,13 @@ static void on_committed(struct commit_wait *w)
         r = server_view_begin(s, &sn->view);
     if (r == 0)
         r = db_view_root(server_db(s), sn->view, &sn->root);
-    if (r == 0)
-        server_offload(s, copy_run, copy_after, sn);
-    else
+    sn->file_bytes = db_size(server_db(s));
+    if (r < 0)
         finish(sn, r);
+    else if (sn->format == FORMAT_NATIVE && sn->file_bytes > COPY_BYTES_MAX)
+        copy_after(sn, stream_native(sn));
+    else
+        server_offload(s, copy_run, copy_after, sn);
 }
 
 static void begin(struct grpc_call *c, enum format format, int64_t since)

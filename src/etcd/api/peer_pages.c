@@ -9,6 +9,7 @@
 #include "etcd/server/conf.h"
 #include "etcd/server/position.h"
 #include "etcd/server/server_hash.h"
+#include "etcd/server/server_image.h"
 #include "etcd/server/server_v2.h"
 #include "wire/json/json.h"
 
@@ -379,6 +380,14 @@ static void page_snapshot_base(struct server *s, struct http_exchange *x, struct
     answer(s, x, status, "application/json", slice_str(text));
 }
 
+static void page_snapshot_chunk(struct server *s, struct http_exchange *x, struct slice sub)
+{
+    if (http_header_get(x->req, "x-etcd-cluster-id").n)
+        server_image_receive(s, x);
+    else
+        refuse(s, x, 412, "cluster ID mismatch");
+}
+
 /* --- versions --- */
 
 /* Upstream's members join no cluster that says "not_decided", as one member alone would for ever.
@@ -418,6 +427,7 @@ static const struct page pages[] = {
     {"POST", "/leases", false, page_renew, true},
     {"POST", "/leases/internal", false, page_time_to_live, true},
     {"GET", SNAPSHOT_BASE_PATH, false, page_snapshot_base, true},
+    {"POST", IMAGE_CHUNK_PATH, false, page_snapshot_chunk, true},
     {"GET", "/version", false, page_version},
     {"GET", "/downgrade/enabled", false, page_downgrade},
 };

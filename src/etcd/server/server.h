@@ -245,7 +245,7 @@ void server_position(const struct server *s, uint64_t entry_index, struct buf *o
  * revision we need one (0: a whole one). Gives the answer's JSON, and returns its HTTP status. */
 #define SNAPSHOT_BASE_PATH  "/snapshot/base"
 #define SNAPSHOT_BASE_BUSY  409 /* with the last one: ask again */
-#define SNAPSHOT_BASE_CHARS 40
+#define SNAPSHOT_BASE_CHARS 100
 int server_snapshot_base(struct server *s, char ret[SNAPSHOT_BASE_CHARS]);
 
 /* The codes with which a leader refuses to promote a learner, in the order of their counters. */
@@ -314,6 +314,9 @@ void server_close_copy(struct server *s, int fd);
  * checks. A few at a time, the others wait for their turn. */
 void server_offload(struct server *s, int (*fn)(void *arg), void (*after)(void *arg, int result),
                     void *arg);
+/* As server_offload, for what others wait for and takes milliseconds. */
+void server_offload_short(struct server *s, int (*fn)(void *arg),
+                          void (*after)(void *arg, int result), void *arg);
 
 /* --- pages that are not cached --- */
 

@@ -227,6 +227,8 @@ struct incoming_snapshot {
         INSTALL_JUST_DONE, /* No leader has asked for our revision since. */
     } install;
     struct raft_snapshot snapshot; /* The one to install. */
+    struct image_receiver *image;  /* It is NULL unless chunks are arriving. */
+    bool is_image;                 /* The last one came in that way. */
     bool wants_whole; /* The last one was of no use, and our store may be the reason. */
 };
 
@@ -712,9 +714,6 @@ void server_turn_soon(struct server *s);
  * for. */
 void server_offload_background(struct server *s, int (*fn)(void *arg),
                                void (*after)(void *arg, int result), void *arg);
-/* As server_offload, for what others wait for and takes milliseconds. */
-void server_offload_short(struct server *s, int (*fn)(void *arg),
-                          void (*after)(void *arg, int result), void *arg);
 /* Watchers have something to get: sends it from the next turn on, behind the answers of this one,
  * as long as it takes. */
 void server_feed_maybe(struct server *s);

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "etcd/server/server_image.h"
 #include "etcd/snapshot/install.h"
 #include "etcd/snapshot/snapshot.h"
 
@@ -15,6 +16,7 @@ struct received {
     struct raft_message m;
     struct raft_snapshot meta;
     char *path;
+    int image_fd;    /* Unless it is negative, path is an image and no bbolt file. */
     struct slice v2; /* behind this struct */
     struct commit_wait wait;
     struct chain_link own; /* without a view if there was none to be had */
@@ -25,11 +27,15 @@ int server_snapshot_base(struct server *s, char ret[SNAPSHOT_BASE_CHARS])
 {
     /* The first question after an install may have crossed our word that it is done. */
     bool busy = s->incoming.receiving || s->incoming.install != INSTALL_NONE;
+    char kind[IMAGE_KIND_CHARS] = "";
 
+    /* After an image that was of no use, a bbolt file may do. */
+    if (!(s->incoming.is_image && s->incoming.wants_whole))
+        image_kind(kind);
     if (s->incoming.install == INSTALL_JUST_DONE)
         s->incoming.install = INSTALL_NONE;
-    snprintf(ret, SNAPSHOT_BASE_CHARS, "{\"revision\":%" PRId64 "}",
-             s->incoming.wants_whole ? 0 : mvcc_revision(s->mvcc));
+    snprintf(ret, SNAPSHOT_BASE_CHARS, "{\"revision\":%" PRId64 ",\"image\":\"%s\"}",
+             s->incoming.wants_whole ? 0 : mvcc_revision(s->mvcc), kind);
     return busy ? SNAPSHOT_BASE_BUSY : 200;
 }
 
@@ -48,6 +54,20 @@ static int receive_run(void *arg)
         r = snapshot_read(fd, x->v2, x->own.view ? &x->own : NULL, dir, NULL, &x->err);
     file_close_large(fd);
     return r == 0 ? install_stage(s->snap_dir, x->meta.index, x->meta.term, &x->err) : r;
+}
+
+static int receive_image_run(void *arg)
+{
+    struct received *x = arg;
+    const char *snap_dir = x->server->snap_dir;
+    cleanup_free char *dir = NULL;
+    const int r =
+        install_begin(snap_dir, &dir, &x->err) ?: image_place(x->image_fd, x->path, dir, &x->err);
+
+    if (r < 0)
+        unlink(x->path);
+    file_close_large(x->image_fd);
+    return r ?: install_stage(snap_dir, x->meta.index, x->meta.term, &x->err);
 }
 
 /* A store that the leader's increment does not continue may hold the only copy of another history.
@@ -75,6 +95,7 @@ static void receive_after(void *arg, int result)
         server_view_end(s, x->own.view);
     s->incoming.receiving = false;
     s->incoming.wants_whole = result < 0;
+    s->incoming.is_image = x->image_fd >= 0;
     if (result < 0 && result != ERR_STOPPED)
         log_error("snapshot", "cannot use the snapshot that was received",
                   LOG_HEX("from", x->m.from),
@@ -105,7 +126,7 @@ void server_receive_snapshot(void *server, const struct raft_message *m, struct 
                              const char *path)
 {
     struct server *s = server;
-    uint64_t applied, term;
+    uint64_t applied, term, image_id;
 
     if (s->stopping || s->incoming.receiving || server_is_installing(s)) {
         unlink(path);
@@ -118,14 +139,29 @@ void server_receive_snapshot(void *server, const struct raft_message *m, struct 
         server_turn_soon(s);
         return;
     }
+    char *image_path = NULL;
+    int image_fd = -1;
+    if (image_name_parse(v2, &image_id)) {
+        unlink(path);
+        image_fd = server_image_take(s, image_id, &image_path);
+        if (image_fd < 0) {
+            log_warn("snapshot", "chunks of the snapshot are missing; waiting for the next one",
+                     LOG_HEX("from", m->from));
+            return;
+        }
+    }
     struct received *x = xcalloc(1, sizeof *x + v2.n);
     x->v2 = slice_of(v2.n ? memcpy(x + 1, v2.p, v2.n) : NULL, v2.n);
     x->server = s;
     x->m = *m;
     x->meta = *m->snapshot;
     x->m.snapshot = &x->meta;
-    x->path = xstrdup(path);
+    x->path = image_path ?: xstrdup(path);
+    x->image_fd = image_fd;
     x->wait.done = receive_begin;
     s->incoming.receiving = true;
-    server_when_committed(s, &x->wait);
+    if (image_path)
+        server_offload(s, receive_image_run, receive_after, x);
+    else
+        server_when_committed(s, &x->wait);
 }

@@ -6,12 +6,16 @@
  * The file lets the view end however slow the network is, and is what a broken connection goes on
  * with. All the while, and a little longer, the log keeps what follows the snapshot: else a member
  * of a busy cluster would need the next one as soon as it has this one.
+ *
+ * A large whole store goes as an image (server_image.h), straight from the view. Its message
+ * follows with an empty file.
  */
 #include "etcd/server/server_internal.h"
 
 #include <fcntl.h>
 
 #include "base/log.h"
+#include "etcd/server/server_image.h"
 #include "etcd/snapshot/snapshot.h"
 #include "wire/json/json.h"
 
@@ -20,9 +24,14 @@
 #define ASK_MS     2000 /* it is answered from memory */
 /* From the last sign that a member works on its snapshot until it has read the log behind it. */
 #define LINGER_NS (10 * NS_PER_S)
-/* Of log that is kept for a member: one whose disk hangs must not fill ours. */
+/* A smaller store is converted within seconds, which also verifies and defragments it. */
+#define IMAGE_BYTES_MIN (128u << 20)
+/* A member without room refuses an image at once, and would get one at every heartbeat. */
+#define IMAGE_PAUSE_NS (2 * NS_PER_S)
+/* Of log that is kept for a member, unless the store is larger: one whose disk hangs must not fill
+ * ours. */
 #define LOG_HELD_BYTES_MAX (1ULL << 30)
-#define ANSWER_BYTES_MAX   (64u * 1024) /* one number, as decoded */
+#define ANSWER_BYTES_MAX   (64u * 1024) /* a number and a word, as decoded */
 
 /* One for each member that has needed a snapshot since our start. */
 struct transfer {
@@ -33,10 +42,15 @@ struct transfer {
     uint64_t term; /* in which we led when it began */
     bool of_ours;  /* the member knows increments, and goes on after a break */
     int64_t since; /* 0: a whole one */
+    uint64_t not_before_ns;
+    bool takes_image;
+    struct image_sender *image; /* It is NULL unless chunks are being sent. */
+    uint64_t match;             /* The member had the log up to here when we last looked. */
     struct commit_wait wait;
     MDB_txn *view;
     struct raft_snapshot meta;
-    struct buf v2; /* for upstream's members: the tree of the v2 API, with the members in it */
+    struct buf v2; /* for upstream's members: the tree of the v2 API, with the members in it; or an
+                      image's name */
     int fd;
     uint64_t bytes, sum;
     struct err err;
@@ -63,9 +77,13 @@ void server_transfers_free(struct server *s)
 {
     list_for_each (it, &s->outgoing.transfers) {
         struct transfer *t = container_of(it, struct transfer, link);
+        if (t->image)
+            server_view_end(s, t->view);
+        server_image_sender_free(t->image);
         buf_deinit(&t->v2);
         free(t);
     }
+    server_image_drop(s);
 }
 
 static void linger(struct transfer *t)
@@ -92,8 +110,9 @@ void server_snapshot_sent(void *server, uint64_t id, bool ok)
 }
 
 /* Who sends a snapshot says by it that he leads. */
-static bool still_wanted(const struct transfer *t)
+static bool still_wanted(const void *transfer)
 {
+    const struct transfer *t = transfer;
     struct raft_status st;
 
     raft_status(t->server->raft, &st);
@@ -112,8 +131,18 @@ static int copy_run(void *arg)
         return err_set(&t->err, -errno, "make a file in '%s'", s->snap_dir);
     if (!t->of_ours)
         return snapshot_write_upstream(s->db, t->view, t->fd, &t->bytes, &t->v2, &t->err);
-    int r = snapshot_write(s->db, t->view, t->since, t->fd, NULL, &t->bytes, &t->err);
+    int r = t->takes_image
+                ? 0
+                : snapshot_write(s->db, t->view, t->since, t->fd, NULL, &t->bytes, &t->err);
     return r == 0 ? peers_snapshot_sum(t->fd, &t->sum) : r;
+}
+
+static void log_sending(const struct transfer *t)
+{
+    log_info("snapshot", "sending a snapshot to a member that is far behind", LOG_HEX("to", t->to),
+             LOG_U64("index", t->meta.index), LOG_U64("bytes", t->bytes),
+             LOG_I64("since-revision", t->since),
+             LOG_STR("format", t->takes_image ? "native" : "bbolt"));
 }
 
 static void copy_after(void *arg, int result)
@@ -136,11 +165,52 @@ static void copy_after(void *arg, int result)
         end(t, false);
         return;
     }
-    log_info("snapshot", "sending a snapshot to a member that is far behind", LOG_HEX("to", t->to),
-             LOG_U64("index", t->meta.index), LOG_U64("bytes", t->bytes),
-             LOG_I64("since-revision", t->since));
-    s->network->send_snapshot(s->peers, &m, buf_slice(&t->v2), take_fd(&t->fd), t->bytes, t->sum);
+    if (!t->takes_image)
+        log_sending(t);
+    s->network->send_snapshot(s->peers, &m, buf_slice(&t->v2), take_fd(&t->fd),
+                              t->takes_image ? 0 : t->bytes, t->sum);
     buf_shrink(&t->v2, 0);
+}
+
+static void on_image_sent(void *ctx, int result, const struct err *e)
+{
+    struct transfer *t = ctx;
+
+    t->err = *e;
+    server_image_sender_free(take_ptr(&t->image));
+    if (result == 0) {
+        server_offload_short(t->server, copy_run, copy_after, t);
+        return;
+    }
+    t->not_before_ns = server_now_ns(t->server) + IMAGE_PAUSE_NS;
+    copy_after(t, result);
+}
+
+/* An image includes the free pages, so a file that is mostly free is converted instead. */
+static bool image_pays(struct db *db)
+{
+    const uint64_t in_use = db_size_in_use(db);
+
+    return in_use >= IMAGE_BYTES_MIN && in_use >= db_size(db) / 2;
+}
+
+static bool image_begin(struct transfer *t)
+{
+    struct server *s = t->server;
+    struct image_order order = {.to = t->to,
+                                .id = rng_u64(&s->rng),
+                                .wanted = still_wanted,
+                                .done = on_image_sent,
+                                .ctx = t};
+    uint8_t name[IMAGE_NAME_BYTES];
+
+    image_name(order.id, name);
+    if (db_view_root(s->db, t->view, &order.root) < 0 || buf_append(&t->v2, name, sizeof name) < 0)
+        return false;
+    t->bytes = db_copy_bytes(&order.root);
+    log_sending(t);
+    t->image = server_image_send(s, &order);
+    return true;
 }
 
 /* The core names the moment it asks at; what is sent is the store as it stands now, which is no
@@ -162,19 +232,24 @@ static void copy_begin(struct commit_wait *w)
     t->log_bytes = s->stats.wal_bytes;
     t->under_way = true;
     s->outgoing.copies++;
-    server_offload(s, copy_run, copy_after, t);
+    t->takes_image = t->takes_image && !t->since && image_pays(s->db) && image_begin(t);
+    if (!t->takes_image)
+        server_offload(s, copy_run, copy_after, t);
 }
 
-/* Negative: it is no answer of server_snapshot_base. */
-static int64_t revision_in(struct slice body)
+/* Reads the answer of server_snapshot_base. Any other leaves t->since negative. */
+static void read_base(struct transfer *t, struct slice body)
 {
+    char kind[IMAGE_KIND_CHARS];
     struct arena a;
     struct json *v;
 
+    image_kind(kind);
     arena_init(&a, ANSWER_BYTES_MAX);
-    int64_t rev = json_parse_object(&a, body, &v, NULL) < 0 ? -1 : json_get_i64(v, "revision", -1);
+    t->since = json_parse_object(&a, body, &v, NULL) < 0 ? -1 : json_get_i64(v, "revision", -1);
+    t->of_ours = t->since >= 0;
+    t->takes_image = t->of_ours && slice_eq_str(json_get_str(v, "image"), kind);
     arena_deinit(&a);
-    return rev;
 }
 
 static void on_base(void *ctx, int status, struct slice body)
@@ -187,8 +262,7 @@ static void on_base(void *ctx, int status, struct slice body)
         end(t, false);
         return;
     }
-    t->since = status == 200 ? revision_in(body) : -1; /* upstream's members say 404 */
-    t->of_ours = t->since >= 0;
+    read_base(t, status == 200 ? body : SLICE_EMPTY); /* upstream's members say 404 */
     t->wait.done = copy_begin;
     server_when_committed(t->server, &t->wait);
 }
@@ -201,20 +275,26 @@ void server_send_snapshot(struct server *s, const struct raft_message *m)
         return;
     t->running = true;
     t->term = m->term;
-    if (!s->network->ask(s->peers, t->to, "GET", SNAPSHOT_BASE_PATH, SLICE_EMPTY, ASK_MS, on_base,
+    if (server_now_ns(s) < t->not_before_ns ||
+        !s->network->ask(s->peers, t->to, "GET", SNAPSHOT_BASE_PATH, SLICE_EMPTY, ASK_MS, on_base,
                          t))
         end(t, false);
 }
 
-static bool needs_log(const struct transfer *t, uint64_t index)
+static bool needs_log(struct transfer *t, uint64_t index)
 {
     struct server *s = t->server;
     uint64_t match;
     bool recent;
 
-    if (!still_wanted(t) || !raft_member_match(s->raft, t->to, &match, &recent) ||
-        MAX(match, t->meta.index) >= index || server_disk_full(s) ||
-        s->stats.wal_bytes - t->log_bytes >= LOG_HELD_BYTES_MAX)
+    if (!still_wanted(t) || !raft_member_match(s->raft, t->to, &match, &recent))
+        return false;
+    /* What was written during a long transfer takes long to catch up with. */
+    if (match > t->match)
+        t->linger_until_ns = server_now_ns(s) + LINGER_NS;
+    t->match = match;
+    if (MAX(match, t->meta.index) >= index || server_disk_full(s) ||
+        s->stats.wal_bytes - t->log_bytes >= MAX(LOG_HELD_BYTES_MAX, db_size(s->db)))
         return false;
     return t->under_way || (server_now_ns(s) < t->linger_until_ns && match < t->linger_until_index);
 }

@@ -1,5 +1,6 @@
 #include "etcd/snapshot/backup.h"
 
+#include "base/file.h"
 #include "etcd/snapshot/members.h"
 #include "etcd/snapshot/upstream_write.h"
 #include "etcd/v2/tree.h"
@@ -97,7 +98,7 @@ int backup_write(struct db *db, MDB_txn *view, int fd, bool shares_disk, const a
         *ret_bytes += chunk.bytes.n;
         r = shares_disk ? db_copy_fits(db, chunk.bytes.n) : 0;
         if (r == 0)
-            r = upstream_chunk_write(&chunk, fd);
+            r = upstream_chunk_write(&chunk, fd) ?: file_write_back(fd);
     }
     pass_end(&p);
     return r;

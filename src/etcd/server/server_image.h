@@ -1,0 +1,40 @@
+/*
+ * server_image: sends and receives the chunks of snapshot/image.h. Other threads read and write the
+ * files, one chunk at a time. A chunk is answered once it is written, so the slower disk sets the
+ * pace. All functions run on the event loop.
+ */
+#ifndef ETCD_SERVER_IMAGE_H
+#define ETCD_SERVER_IMAGE_H
+
+#include "etcd/server/server.h"
+#include "etcd/snapshot/image.h"
+#include "etcd/store/db_root.h"
+#include "wire/http/http.h"
+
+#define IMAGE_CHUNK_PATH  "/snapshot/chunk"
+#define IMAGE_CHUNKS_OPEN 4               /* This many keep both disks and the network busy. */
+#define IMAGE_SILENCE_NS  (60 * NS_PER_S) /* Both sides give up after so long without a chunk. */
+
+struct image_order {
+    uint64_t to, id;
+    struct db_root_page root;        /* Its view stays open until done is called. */
+    bool (*wanted)(const void *ctx); /* The transfer ends soon after this returns false. */
+    void (*done)(void *ctx, int result, const struct err *e);
+    void *ctx;
+};
+struct image_sender;
+/* Begins to send all chunks. It calls done once, later, and the caller then frees the sender. */
+struct image_sender *server_image_send(struct server *s, const struct image_order *order);
+/* It may also be called for an unfinished sender once the server has stopped. */
+void server_image_sender_free(struct image_sender *x);
+
+/* Handles a request to IMAGE_CHUNK_PATH. It answers 204, or 503 if the same chunk should be sent
+ * again. Any other status ends the transfer. */
+void server_image_receive(struct server *s, struct http_exchange *x);
+/* Returns the descriptor of the image with that id and gives its path, which the caller then owns.
+ * Returns -ENOENT unless all its chunks are written. */
+int server_image_take(struct server *s, uint64_t id, char **ret_path);
+/* Removes an image that has not been taken. No chunk may be waiting to be written. */
+void server_image_drop(struct server *s);
+
+#endif

@@ -1,0 +1,138 @@
+"""A large store is sent from its own file, as a backup and to a new member."""
+import hashlib
+import http.client
+import pathlib
+import random
+import re
+import struct
+import subprocess
+
+import pytest
+
+from harness.behind import leader_and_learner, outrun_log
+from harness.cluster import eventually
+from harness.marks import needs_ours
+from harness.server import etcd_binary
+from harness.snapshot import snapshot_parts
+
+pytestmark = [needs_ours, pytest.mark.slow]
+
+MB = 1_000_000
+IMAGE_MB, BACKUP_MB = 140, 70  # These are just above the sizes up to which a copy is made.
+CHUNK = 512 << 10
+
+
+def fill(server, megabytes):
+    for i in range(megabytes):
+        server.api.Put(key=b"k%03d" % i, value=random.Random(i).randbytes(MB), timeout=60)
+
+
+def io(server, field):
+    return int(re.search(rf"^{field}: (\d+)", pathlib.Path(f"/proc/{server.pid}/io").read_text(), re.M)[1])
+
+
+def leftovers(member):
+    return list((member.data_dir / "member/snap").glob("receiv*"))
+
+
+@pytest.fixture
+def pair():
+    with leader_and_learner() as (c, leader, far):
+        fill(leader, IMAGE_MB)
+        outrun_log(leader)
+        yield c, leader, far
+
+
+def test_a_new_member_gets_the_file_itself_over_a_line_that_breaks_and_garbles(pair):
+    c, leader, far = pair
+
+    def write_meanwhile(piece):
+        leader.api.DeleteRange(key=b"k1", range_end=b"k2")
+        leader.api.Compact(revision=leader.api.Put(key=b"k000").header.revision, physical=True)
+        outrun_log(leader)
+        return piece
+
+    far.line.faults = [lambda piece: None, write_meanwhile, lambda piece: piece[::-1], lambda piece: None]
+    before = io(leader, "write_bytes")
+    far.spawn().wait_log("all stored data verified", 120)
+    c.wait_equal(60)
+    assert not far.line.faults and leader.log.count("native") == 1
+    assert io(leader, "write_bytes") - before < IMAGE_MB * MB / 2
+    far.kill()
+    leader.api.Put(key=b"last")
+    far.start()
+    c.wait_equal(60)
+    assert not leftovers(far)
+
+
+@pytest.mark.parametrize("who", ["sender", "receiver"])
+def test_a_transfer_begins_anew_after_a_restart(pair, who):
+    c, leader, far = pair
+    far.line.bytes_per_s = 2 * MB
+    far.spawn()
+    eventually(lambda: far.line.carried > 4 * CHUNK)
+    stopped = leader if who == "sender" else far
+    assert stopped.stop() == 0
+    assert not leftovers(stopped)
+    far.line.bytes_per_s = None
+    stopped.spawn()
+    far.wait_log("all stored data verified", 120)
+    c.wait_equal(60)
+    assert not leftovers(far)
+
+
+def test_damage_that_comes_with_the_file_raises_the_alarm(pair):
+    _, leader, far = pair
+    with open(leader.data_dir / "member/snap/db", "r+b") as f:
+        f.seek(f.read().index(random.Random(7).randbytes(MB)[5000:5100]))
+        f.write(b"damage")
+    far.spawn().wait_log("raising the CORRUPT alarm", 120)
+
+
+def chunk(size, offset, data):
+    body, crc = struct.pack("<QQQ", 1, size, offset) + data, 0xffffffff
+    for byte in body:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82f63b78 * (crc & 1)
+    return struct.pack("<I", crc ^ 0xffffffff) + body
+
+
+def test_chunks_that_do_not_belong_are_refused():
+    with leader_and_learner() as (_, leader, far):
+        far.start()
+        ours = {"X-Etcd-Cluster-ID": "%x" % leader.api.Status().header.cluster_id}
+        good = chunk(4, 0, b"data")
+        for member, headers, body, status in [
+                (far, {}, good, 412), (far, {"X-Etcd-Cluster-ID": "1"}, good, 412), (leader, ours, good, 409),
+                (far, ours, b"", 400), (far, ours, good[:-1], 503), (far, ours, chunk(5, 0, b"data"), 400),
+                (far, ours, chunk(5, 1, b"data"), 400), (far, ours, chunk((1 << 60) + 4, 1 << 60, b"data"), 400),
+                (far, ours, chunk(CHUNK + 4, CHUNK, b"data"), 409), (far, ours, good, 204)]:
+            assert not leftovers(member)
+            connection = http.client.HTTPConnection(member.host, member.peer_port)
+            connection.request("POST", "/snapshot/chunk", body, headers)
+            assert connection.getresponse().status == status, body
+            connection.close()
+
+
+@pytest.mark.parametrize("client", ["quick", "stalls", "is outrun by writes"])
+def test_a_backup_is_copied_only_for_a_slow_client(new_server, tmp_path, client):
+    server, restored = new_server().start(), new_server()
+    fill(server, BACKUP_MB)
+    wanted = server.api.HashKV()
+    before = io(server, "wchar")
+    parts = snapshot_parts(server, "native")
+    content = next(parts)
+    assert io(server, "wchar") - before < BACKUP_MB * MB / 2
+    server.api.DeleteRange(key=b"k", range_end=b"l")
+    server.api.Compact(revision=server.api.Put(key=b"later").header.revision, physical=True)
+    if client == "is outrun by writes":
+        fill(server, BACKUP_MB // 4)
+    if client != "quick":
+        server.api.Defragment(timeout=120)  # It waits until the copy has taken the place of the view.
+    content += b"".join(parts)
+    assert hashlib.sha256(content[:-32]).digest() == content[-32:]
+    (tmp_path / "s.db").write_bytes(content)
+    subprocess.run([pathlib.Path(etcd_binary()).with_name("etcdutl"), "snapshot", "restore", tmp_path / "s.db",
+                    "--data-dir", restored.data_dir, "--bump-revision=0"], check=True)
+    assert restored.start().api.HashKV().hash == wanted.hash
