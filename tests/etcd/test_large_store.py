@@ -136,3 +136,11 @@ def test_a_backup_is_copied_only_for_a_slow_client(new_server, tmp_path, client)
     subprocess.run([pathlib.Path(etcd_binary()).with_name("etcdutl"), "snapshot", "restore", tmp_path / "s.db",
                     "--data-dir", restored.data_dir, "--bump-revision=0"], check=True)
     assert restored.start().api.HashKV().hash == wanted.hash
+
+
+def test_restarts_do_not_lengthen_the_log(new_server):
+    server = new_server().start()
+    first = min((server.data_dir / "member/wal").glob("*.wal"))
+    fill(server, 20)
+    fill(server.restart(), 20)  # Only both runs together have written enough for a cut.
+    eventually(lambda: server.api.Put(key=b"k") and not first.exists())

@@ -130,6 +130,7 @@ struct restored {
     struct raft_entry *list;
     size_t n, cap;
     uint64_t applied;
+    uint64_t bytes; /* All entries together have so many. */
     struct term_run {
         uint64_t first, term;
     } *runs;
@@ -154,6 +155,7 @@ static int keep_entry(void *ctx, const struct raft_entry *entry)
 {
     struct restored *x = ctx;
 
+    x->bytes += entry->data.n;
     if (entry->index == 1)
         x->first_type = entry->type;
     if (entry->index <= x->applied) {
@@ -332,6 +334,8 @@ static int open_log(struct server *s, const char *dir, struct cluster *first, st
         report_torn(&rec);
         s->log.marked_index = rec.snap_index;
         s->cut.allowed = s->cut.next = (struct log_place){rec.snap_index, rec.snap_term};
+        /* What earlier runs have written counts too, or each restart would lengthen the log. */
+        s->cut.log_bytes = s->stats.wal_bytes - x.bytes;
         r = check_log_fits(&rec, x.applied, e);
     }
     if (r == 0 && rec.last_index == 0)

@@ -130,7 +130,7 @@ static int checkpoint_sync(void *arg)
 static bool cut_is_due(const struct server *s, uint64_t index)
 {
     return (index >= s->cut.next.index + s->conf->snapshot_count ||
-            s->stats.wal_bytes >= s->cut.log_bytes + LOG_BYTES_KEPT) &&
+            s->stats.wal_bytes - s->cut.log_bytes >= LOG_BYTES_KEPT) &&
            (s->cluster.n == 1 || index >= s->cut.next.index + s->conf->catchup_entries);
 }
 
