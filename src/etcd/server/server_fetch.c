@@ -8,6 +8,7 @@
 #include "etcd/store/db_cache.h"
 
 #define CLIENT_FETCHES_MAX 4 /* Four reads of 1 ms at a time exhaust a cloud volume. */
+#define BULK_FETCHES_MAX   2 /* Lists leave the other threads to requests for single keys. */
 /* For so long after a fetch, the store counts as larger than its cache. */
 #define COLD_NS (10 * NS_PER_S)
 /* After a failed fetch the event loop reads for itself for so long, and so meets the cause. */
@@ -18,6 +19,7 @@ struct fetch {
     struct server *server;
     struct page_wait *wait; /* It is NULL after a cancellation. */
     enum { FETCH_QUEUED, FETCH_FOR_CLIENT, FETCH_FOR_MEMBER } state;
+    bool is_bulk;
     int fd; /* It may be a negated errno. */
     size_t n;
     struct page_run runs[];
@@ -53,6 +55,7 @@ static void after(void *arg, int result)
         set_mode(s);
     }
     s->fetches.clients -= f->state == FETCH_FOR_CLIENT;
+    s->fetches.bulk -= f->state == FETCH_FOR_CLIENT && f->is_bulk;
     start_queued(s);
     if (!f->wait)
         return;
@@ -77,8 +80,14 @@ static void start(struct server *s, struct fetch *f)
 
 static void start_queued(struct server *s)
 {
-    while (s->fetches.clients < CLIENT_FETCHES_MAX && !list_empty(&s->fetches.queue)) {
-        struct fetch *f = list_first(&s->fetches.queue, struct fetch, link);
+    list_for_each (it, &s->fetches.queue) {
+        struct fetch *f = container_of(it, struct fetch, link);
+        if (s->fetches.clients == CLIENT_FETCHES_MAX)
+            break;
+        f->is_bulk = f->n >= PAGE_RUNS_BULK;
+        if (f->is_bulk && s->fetches.bulk == BULK_FETCHES_MAX)
+            continue;
+        s->fetches.bulk += f->is_bulk;
         list_del(&f->link);
         f->state = FETCH_FOR_CLIENT;
         s->fetches.clients++;

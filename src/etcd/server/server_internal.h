@@ -356,6 +356,7 @@ struct fetches {
         struct server *server;
     } own[FETCH_KINDS];
     size_t clients;    /* So many fetches for clients are running. */
+    size_t bulk;       /* So many of those are large. */
     struct list queue; /* The others wait here. */
     uint64_t cold_until_ns, blocking_until_ns;
 };

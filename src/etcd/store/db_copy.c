@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <sys/sendfile.h>
 
+#include "base/clock.h"
 #include "base/file.h"
+#include "etcd/store/pace.h"
 
 #define COPY_SPARE                                                                                 \
     (64u * 1024 * 1024) /* room that has to be left on the disk: what is written meanwhile must    \
@@ -107,12 +109,15 @@ static bool read_direct(const struct db *db, void *ret, size_t n, uint64_t at)
 int db_read_copy(const struct db *db, const struct db_root_page *root, void *ret, size_t n,
                  uint64_t at)
 {
+    const uint64_t began_ns = clock_mono_ns(&clock_system);
+
     assert(at % DB_READ_STEP == 0);
     if (!read_direct(db, ret, n, at)) {
         const ssize_t got = pread(db->fd, ret, n, (off_t)at);
         if (got != (ssize_t)n)
             return got < 0 ? -errno : ERR_DATA_DAMAGED;
     }
+    (void)pace_wait(PACE_READ, n / PACE_OP_BYTES, began_ns);
     db_root_lay_over(root, ret, n, at);
     return 0;
 }

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "etcd/store/db_internal.h"
+#include "etcd/store/pace.h"
 
 #define KEY_HEAD 3 /* A noted key follows its table, 1 byte, and its length, 2 bytes. */
 /* The copy is committed and written back after this many records or bytes, which bounds the memory
@@ -146,6 +147,8 @@ static int copy_table(const struct db *db, MDB_txn *view, struct copy *c, enum d
         return rc;
     while (rc == 0 && (rc = mdb_cursor_get(cursor, &key, &value, MDB_NEXT)) == 0) {
         db_read_ahead(db, t, slice_of(value.mv_data, value.mv_size));
+        if (db->defrag) /* Otherwise the member pauses for the copy. */
+            pace_mapped_read();
         c->bytes += key.mv_size + value.mv_size;
         rc = mdb_put(c->txn, c->dbi[t], &key, &value, MDB_APPEND) ?: copy_commit_maybe(db, c);
     }

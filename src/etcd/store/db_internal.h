@@ -67,7 +67,6 @@ struct db {
 
     /* db_write_back.c: page numbers from the free list, before and after the pending commit. */
     struct buf free_before, free_after;
-    uint64_t slow_until_ns;
     atomic_bool hurried;
 
     struct db_mark mark;

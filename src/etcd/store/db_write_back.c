@@ -9,6 +9,7 @@
 #include <fcntl.h>
 
 #include "base/clock.h"
+#include "etcd/store/pace.h"
 
 #define FREE_LIST 0 /* This is LMDB's handle for it. */
 #define BATCH_RUNS                                                                                 \
@@ -17,11 +18,6 @@
 #define BATCH_PAGES 256
 #define PAGES_MIN   128        /* Fewer are left to the fdatasync. */
 #define PAGES_MAX   (1u << 17) /* So is what a huge commit has written beyond these. */
-/* A disk that counts operations is fast until its allowance is spent, and then stalls everybody.
- * After such a stall, batches keep a distance for a while, which makes 1,500 writes a second. */
-#define STALL_NS    (25 * NS_PER_MS)
-#define SLOW_NS     (10 * NS_PER_S)
-#define DISTANCE_NS (16 * NS_PER_MS)
 
 /* Appends the pages of the first records of a's free list, up to the first that b has too. */
 static void collect(MDB_txn *a, MDB_txn *b, struct buf *out)
@@ -84,11 +80,7 @@ static int write_batch(struct db *db, uint64_t first, uint64_t last)
     if (sync_file_range(db->fd, (off_t)(first * size), (off_t)((last + 1 - first) * size),
                         SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER) < 0)
         return errno == ENOSYS ? 0 : -errno;
-    const uint64_t took_ns = clock_mono_ns(&clock_system) - began_ns;
-    if (took_ns >= STALL_NS)
-        db->slow_until_ns = began_ns + SLOW_NS;
-    if (began_ns < db->slow_until_ns && took_ns < DISTANCE_NS)
-        nanosleep(&(struct timespec){.tv_nsec = (long)(DISTANCE_NS - took_ns)}, NULL);
+    (void)pace_wait(PACE_WRITE, BATCH_RUNS, began_ns);
     return 0;
 }
 

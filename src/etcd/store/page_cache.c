@@ -7,6 +7,9 @@
 #include <errno.h>
 #include <fcntl.h>
 
+#include "base/clock.h"
+#include "etcd/store/pace.h"
+
 #define GROUP_PAGES 64    /* One call asks about so many pages, in about 2 us. */
 #define GROUPS      16384 /* Answers are kept for 4 GiB of pages of 4 KiB, in 256 KiB. */
 /* If so many expired answers of one tick all prove to be still right, the kernel is not evicting
@@ -142,6 +145,7 @@ static int wait_for(int fd, off_t offset, size_t bytes)
 int page_cache_fetch(int fd, const struct page_run *runs, size_t n)
 {
     const uint64_t size = (uint64_t)getpagesize();
+    uint64_t began_ns = clock_mono_ns(&clock_system);
     int r = 0;
 
     for (size_t i = 0, asked = 0; r == 0 && i < n; i++) {
@@ -149,6 +153,8 @@ int page_cache_fetch(int fd, const struct page_run *runs, size_t n)
             (void)posix_fadvise(fd, (off_t)(runs[asked].first * size),
                                 (off_t)(runs[asked].n * size), POSIX_FADV_WILLNEED);
         r = wait_for(fd, (off_t)(runs[i].first * size), runs[i].n * size);
+        if (n >= PAGE_RUNS_BULK)
+            began_ns = pace_wait(PACE_READ, 1 + runs[i].n * size / PACE_OP_BYTES, began_ns);
     }
     return r;
 }

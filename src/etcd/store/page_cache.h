@@ -15,6 +15,8 @@
 #define PAGE_MISSES_MAX 256
 /* Work that has missed a page looks ahead for so many, which the disk then reads in parallel. */
 #define PAGE_MISSES_AHEAD 32
+/* A fetch of so many runs is bulk work (pace.h). A request for one key misses fewer at a time. */
+#define PAGE_RUNS_BULK 5
 
 struct page_run {
     uint64_t first, n;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/crc32c.h"
+#include "etcd/store/pace.h"
 
 #define KEY_SHOWN_MAX    48         /* bytes of a key in a message; keys may be a megabyte */
 #define READ_AHEAD_BYTES (1u << 20) /* A cloud volume reads so much in 8 ms. */
@@ -82,13 +83,20 @@ static bool is_cached(const struct table_reader *r, enum db_table t, struct slic
     return !r->misses || db_key_is_cached(r->db, t, key, reach, r->misses);
 }
 
+static void before_blocking_read(const struct table_reader *r, enum db_table t, struct slice value)
+{
+    db_read_ahead(r->db, t, value);
+    if (r->is_view)
+        pace_mapped_read();
+}
+
 int table_find(const struct table_reader *r, enum db_table t, struct slice key, struct slice *ret)
 {
     if (!is_cached(r, t, key, DB_REACH_KEY))
         return -EWOULDBLOCK;
     const int rc = db_get_in(r->db, r->txn, t, key, ret);
     if (rc == 0 && !r->misses)
-        db_read_ahead(r->db, t, *ret);
+        before_blocking_read(r, t, *ret);
     return rc == 0 && r->misses && !db_value_is_cached(r->db, *ret, r->misses) ? -EWOULDBLOCK : rc;
 }
 
@@ -130,7 +138,7 @@ int table_move(const struct table_reader *r, enum db_table t, MDB_cursor *c, MDB
     if (!r->misses) {
         const int rc = mdb_cursor_get(c, key, value, op);
         if (rc == 0)
-            db_read_ahead(r->db, t, slice_of(value->mv_data, value->mv_size));
+            before_blocking_read(r, t, slice_of(value->mv_data, value->mv_size));
         return rc;
     }
     const int rc = move_if_cached(r, t, c, key, value, op);

@@ -1,7 +1,9 @@
 /* What the store asks of the disk. This program replaces two functions of the C library. */
 #include "etcd/store/store_fixture.h"
 
+#include "base/clock.h"
 #include "etcd/store/db_internal.h"
+#include "etcd/store/pace.h"
 
 #define RECORDS 2000
 
@@ -207,9 +209,33 @@ static void a_check_without_random_reads_still_finds_a_changed_byte(void **state
     store_free(&s);
 }
 
+/* The disk allows so many operations in each 100 ms, as a cgroup does. Without a pace, each of
+ * these periods would end in a stall. */
+static void bulk_work_uses_most_of_a_disk_and_rarely_exhausts_it(void **state)
+{
+    enum { PERIODS = 1200, OP_NS = 10000 };
+    static const uint64_t allowances[] = {300, 1600, 10000}, period_ns = 100 * NS_PER_MS;
+
+    for (size_t i = 0; i < ARRAY_LEN(allowances); i++) {
+        uint64_t used[PERIODS] = {0}, ops = 0, stalls = 0;
+        struct pace pace = {0};
+        for (uint64_t now = 0; now < PERIODS * period_ns; ops++) {
+            const uint64_t began = now;
+            if (++used[now / period_ns] > allowances[i])
+                now += period_ns - now % period_ns;
+            stalls += now - began > 30 * NS_PER_MS;
+            now += OP_NS;
+            now += pace_count(&pace, 1, began, now);
+        }
+        assert_in_range(stalls, 0, PERIODS / 100);
+        assert_true(ops > allowances[i] * PERIODS * 3 / 4);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(bulk_work_uses_most_of_a_disk_and_rarely_exhausts_it),
         cmocka_unit_test(a_check_without_random_reads_still_finds_a_changed_byte),
         cmocka_unit_test_setup_teardown(scattered_pages_are_written_in_small_batches, setup,
                                         teardown),
