@@ -92,7 +92,8 @@ def drop_cache(directory):
 
 
 @contextlib.contextmanager
-def running(member):
+def running(member, **env):
+    member.env = env
     member.spawn()
     try:
         yield
@@ -135,16 +136,20 @@ def count(member):
 
 def prepare(member, keys):
     """Without limits: fills the store if it is new, and undoes what an earlier run has left."""
-    with running(member):
+    size = member.dir / "keys"
+    if not size.exists():
+        size.write_text(str(keys))
+    expect(f"keys that {member.dir} was made for", int(size.read_text()), keys)
+    with running(member, ETCD_UNSAFE_NO_FSYNC="true"):
         member.wait_ready(PATIENCE_S)
         for m in member.api.MemberList().members:
             if m.isLearner:
                 member.api.MemberRemove(ID=m.ID)
             else:
                 member.api.MemberUpdate(ID=m.ID, peerURLs=[member.peer_url])
-        if not count(member):
-            say(f"cold: writing {keys:,} keys")
-            program("pods", "--target", member.target, "--keys", keys)
+        if missing := keys - count(member):
+            say(f"cold: writing {missing:,} keys")
+            program("pods", "--target", member.target, "--keys", keys, "--first", keys - missing, "--write", missing)
         expect(f"keys in {member.data_dir}", count(member), keys)
         compact(member, keys)
 
