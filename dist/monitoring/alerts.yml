@@ -82,6 +82,10 @@ groups:
         expr: (etcd_mvcc_db_total_size_in_bytes - stead_db_overhead_bytes or etcd_mvcc_db_total_size_in_bytes) / etcd_server_quota_backend_bytes > 0.8
         labels: {severity: warning}
         annotations: {summary: "etcd at {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."}
+      - alert: EtcdTenantNearQuota
+        expr: stead_quota_used_bytes / stead_quota_limit_bytes > 0.8
+        labels: {severity: warning}
+        annotations: {summary: "The quota '{{ $labels.kind }} {{ $labels.name }}' of etcd at {{ $labels.instance }} is {{ $value | humanizePercentage }} used."}
       # A sixth of its life is left, and at most 14 days. This suits certificates that live for days as well as for years.
       - alert: EtcdCertificateExpiring
         expr: >

@@ -1,12 +1,15 @@
 #include "etcd-client/status.h"
 
 #include "base/err.h"
+#include "wire/etcd_quota.h"
 
 int status_to_err(int grpc_status, const char *text)
 {
     for (int code = ERR_FIRST + 1; code < ERR_END; code++)
         if (strcmp(err_text(code), text) == 0)
             return code;
+    if (slice_starts(slice_str(text), SLICE_LIT(QUOTA_EXCEEDED)))
+        return ERR_NO_SPACE;
     if (grpc_status == GRPC_UNAVAILABLE)
         return ERR_UNAVAILABLE;
     if (grpc_status == GRPC_DEADLINE_EXCEEDED)

@@ -35,7 +35,7 @@ dep_dns = declare_dependency(link_with: lib_dns, dependencies: dep_base)
 lib_wire = static_library('wire',
   'grpc/grpc.c', 'grpc/grpc_budget.c', 'grpc/grpc_call.c', 'grpc/grpc_carrier.c', 'grpc/grpc_client.c', 'grpc/grpc_conn.c', 'grpc/grpc_gzip.c', 'grpc/grpc_metrics.c', 'grpc/grpc_text.c', 'http/http.c', 'http/http_budget.c', 'http/http_url.c', 'http/send_budget.c', 'http/http1.c',
   'http/http1_answer.c', 'http/http1_grammar.c', 'http/http1_line.c', 'http/http1_parse.c', 'http/http2.c', 'http/http2_fields.c', 'http/http2_frames.c', 'http/http2_in.c', 'http/http2_out.c', 'http/hpack.c', 'http/http2_exchange.c', 'http/http2_stream.c', 'http/http2_unread.c',
-  'pb/pb.c', 'pb/pb_json_read.c', 'pb/pb_json_write.c', 'http/proxy_header.c',
+  'pb/pb.c', 'pb/pb_json_read.c', 'pb/pb_json_write.c', 'http/proxy_header.c', 'etcd_quota.c',
   include_directories: inc, dependencies: [dep_json, dep_net, dep_pb, dep_nghttp2, dep_zlib])
 dep_wire = declare_dependency(link_with: lib_wire, dependencies: [dep_bbolt_reader, dep_etcd_file, dep_hcl, dep_json, dep_net, dep_pb, dep_nghttp2, dep_zlib])
 
@@ -83,6 +83,7 @@ unit_tests += [
 
 fuzz_targets += [
   ['wire', 'dns', files('dns/fuzz_dns.c'), dep_dns],
+  ['wire', 'etcd_quota', files('fuzz_etcd_quota.c'), dep_wire],
   ['wire', 'bbolt', files('bbolt/fuzz_bbolt.c'), dep_bbolt_reader],
   ['wire', 'gateway', files('grpc/fuzz_gateway.c'), dep_gateway],
   ['wire', 'grpc_client', files('grpc/fuzz_grpc_client.c'), dep_wire],

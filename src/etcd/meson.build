@@ -9,14 +9,14 @@ subdir('api/v2')
 # What is pure in the rooms of leases, requests, watches and the member.
 lib_etcd_core = static_library('etcd_core',
   'lease/expiry_clock.c', 'lease/lease.c', 'apply/alarm.c', 'apply/txn.c', 'apply/txn_keys.c', 'watch/watch.c',
-  'server/autocompact.c', 'server/proposals.c',
+  'server/autocompact.c', 'server/fair.c', 'server/proposals.c',
   include_directories: inc, dependencies: [dep_base, dep_pb, dep_ssl])
 dep_etcd_core = declare_dependency(link_with: lib_etcd_core, dependencies: [dep_base, dep_wire, dep_ssl])
 
 lib_etcd_apply = static_library('etcd_apply',
   'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
   'apply/apply_auth.c', 'apply/records.c', 'apply/rights.c', 'apply/apply_v2.c',
-  'apply/admit.c', 'apply/cost.c', 'apply/entry.c', 'apply/owner.c',
+  'apply/admit.c', 'apply/cost.c', 'apply/entry.c', 'apply/owner.c', 'apply/quotas.c',
   include_directories: inc, dependencies: [dep_bcrypt, dep_net, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])
 dep_etcd_apply = declare_dependency(link_with: lib_etcd_apply,
   dependencies: [dep_bcrypt, dep_net, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])
@@ -35,7 +35,7 @@ etcd_watch_sources = files(
 lib_etcd = static_library('etcd', etcd_watch_sources, etcd_v2_api_sources,
   'api/api_auth.c', 'api/api_cluster.c', 'api/api_kv.c', 'api/ask_leader.c', 'api/api_maintenance.c', 'api/api_snapshot.c', 'api/endpoints.c',
   'api/api_reading.c', 'api/metrics_export.c', 'api/client_versions.c', 'api/need_leader.c', 'api/peer_pages.c',
-  'api/api_range_stream.c', 'api/routes.c',
+  'api/api_range_stream.c', 'api/routes.c', 'api/api_usage.c', 'api/tally.c', 'server/server_usage.c',
   'server/conf.c', 'server/conf_cluster.c', 'server/data_dir.c', 'server/log_rotation.c', 'server/log_writer.c', 'server/machine_uv.c', 'server/server.c',
   'api/debug_vars.c', 'api/metrics_activity.c', 'server/server_metrics.c',
   'server/hash_vote.c', 'server/server_alone.c', 'server/server_apply.c', 'server/server_aside.c', 'server/server_fetch.c', 'server/server_compact.c',
@@ -71,6 +71,7 @@ unit_tests += [
   ['etcd', 'conf', files('server/test_conf.c'), dep_etcd],
   ['etcd', 'conf_data', files('server/test_conf_data.c'), dep_etcd],
   ['etcd', 'endpoints', files('api/test_endpoints.c'), dep_etcd],
+  ['etcd', 'fair', files('server/test_fair.c'), dep_etcd_core],
   ['etcd', 'position', files('server/test_position.c'), dep_etcd],
   ['etcd', 'hash_vote', files('server/test_hash_vote.c'), dep_etcd],
   ['etcd', 'lease', files('lease/test_lease.c'), dep_etcd_core],

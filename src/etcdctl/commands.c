@@ -5,9 +5,10 @@
 #define COMMAND_WORD_MAX 32 /* of our own names */
 
 static const struct command *const groups[] = {
-    commands_kv,       commands_txn,         commands_watch,    commands_lease, commands_lock,
-    commands_endpoint, commands_maintenance, commands_snapshot, commands_files, commands_member,
-    commands_check,    commands_mirror,      commands_auth,     commands_misc,  NULL};
+    commands_kv,    commands_txn,      commands_watch,       commands_lease,
+    commands_lock,  commands_endpoint, commands_maintenance, commands_snapshot,
+    commands_files, commands_member,   commands_check,       commands_mirror,
+    commands_auth,  commands_usage,    commands_misc,        NULL};
 const struct commands command_tables = {groups, sizeof **groups};
 
 const struct command *command_next(const struct command *at)

@@ -69,7 +69,7 @@ struct command {
 extern const struct command commands_kv[], commands_txn[], commands_watch[], commands_lease[],
     commands_lock[], commands_endpoint[], commands_maintenance[], commands_snapshot[],
     commands_files[], commands_member[], commands_check[], commands_mirror[], commands_auth[],
-    commands_misc[];
+    commands_usage[], commands_misc[];
 /* The commands after command *at (start with NULL), group by group; NULL at the end. */
 const struct command *command_next(const struct command *at);
 extern const struct opt ctl_global_rows[];

@@ -174,6 +174,8 @@ TABLE = [
     ("Maintenance/MoveLeader", dict(targetID=1), ROOT, NEWEST),
     ("Maintenance/Downgrade", dict(action="VALIDATE", version="1.0"), ROOT, NEWEST),
     ("Backup/Increment", {}, ROOT, None),
+    ("Usage/Quotas", {}, ROOT, None),
+    ("Usage/Top", {}, ROOT, None),
     ("Health/Check", {}, EVERYBODY),
     ("Health/Watch", {}, EVERYBODY),
     ("Auth/Authenticate", dict(name="both", password=password_of("both")), EVERYBODY, HARDENED),
@@ -195,6 +197,7 @@ TABLE = [
     ("Auth/RoleRevokePermission", dict(role="none", **ALL_IN), ROOT),
 ]
 OTHER_METHODS = {"Backup/Increment": ("/steadpb.Backup/Increment", "etcdserverpb.SnapshotRequest"),
+                 **{name: ("/steadpb." + name, "etcdserverpb.StatusRequest") for name in ("Usage/Quotas", "Usage/Top")},
                  "Health/Watch": ("/grpc.health.v1.Health/Watch", "grpc.health.v1.HealthCheckRequest")}
 
 

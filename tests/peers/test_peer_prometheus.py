@@ -40,6 +40,7 @@ CASES = {
     "EtcdSlowDisk": (11, {'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.064"}': "0+90x30|0+100x30",
                           'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.128"}': "0+90x30|0+100x30",
                           'etcd_disk_wal_fsync_duration_seconds_bucket{le="+Inf"}': "0+100x30|0+100x30"}),
+    "EtcdTenantNearQuota": (0, {"stead_quota_used_bytes": "81x30|79x30", "stead_quota_limit_bytes": "100x30|100x30"}),
     "EtcdNearQuota": (0, {"etcd_mvcc_db_total_size_in_bytes": "131x30|129x30", "stead_db_overhead_bytes": "50x30|50x30",
                           "etcd_server_quota_backend_bytes": "100x30|100x30"}),
     # Of three days, 11 or 13 hours are left. Of a year, 13 or 15 days are.

@@ -3,7 +3,7 @@ protoc_c = find_program('protoc-c')
 pb_c = []
 pb_h = []
 foreach proto : ['kv', 'rpc', 'lock', 'election', 'health', 'auth', 'lease',
-    'increment', 'raft_request']
+    'increment', 'raft_request', 'usage']
   generated = custom_target('pb_' + proto,
     input: proto + '.proto',
     output: [proto + '.pb-c.c', proto + '.pb-c.h'],

@@ -251,6 +251,8 @@ static const struct row rows[] = {
     {PATH("/etcdserverpb.Maintenance/MoveLeader"), root},
     {PATH("/etcdserverpb.Maintenance/Downgrade"), root},
     {PATH("/steadpb.Backup/Increment"), root},
+    {PATH("/steadpb.Usage/Quotas"), root},
+    {PATH("/steadpb.Usage/Top"), root},
 
     {PATH("/grpc.health.v1.Health/Check"), EVERYBODY},
     {PATH("/grpc.health.v1.Health/Watch"), EVERYBODY},

@@ -16,10 +16,29 @@ static void proposal_answer(void *ctx, int code, const ProtobufCMessage *respons
         grpc_call_reply(c, response);
 }
 
+/* A write that waits for its pages already takes a place in its user's window. */
+static void begin_fetching(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    struct api_state *st = grpc_call_state(c);
+    const struct slice user = access_who(c).name;
+
+    if (!user.n)
+        return;
+    st->fetching = fair_lane(server_fair(grpc_call_app(c)), user, FAIR_WRITE);
+    st->fetching_weight = fair_write_begin(st->fetching, protobuf_c_message_get_packed_size(msg));
+}
+
+static void end_fetching(struct api_state *st)
+{
+    if (st->fetching)
+        fair_write_end(take_ptr(&st->fetching), st->fetching_weight);
+}
+
 static void propose_again(struct page_wait *w)
 {
     const struct api_retry *r = container_of(w, struct api_retry, wait);
 
+    end_fetching(grpc_call_state(r->call));
     api_propose(r->call, r->what, r->msg);
 }
 
@@ -35,11 +54,15 @@ void api_propose(struct grpc_call *c, Steadpb__RaftRequest__RequestCase what,
 
     p->retry = (struct api_retry){{propose_again}, p->retry.tries + 1, c, .msg = msg, .what = what};
     if (may_wait && p->retry.tries <= API_FETCHES_MAX &&
-        server_prefetch_write(grpc_call_app(c), what, msg, &p->retry.wait))
+        server_prefetch_write(grpc_call_app(c), what, msg, &p->retry.wait)) {
+        begin_fetching(c, msg);
         return;
+    }
     const struct auth_who who = access_who(c);
     int r = server_propose_as(grpc_call_app(c), &who, what, msg, proposal_answer, c, &p->pending);
-    if (r < 0)
+    if (r == -EDQUOT)
+        api_fail_inside(c, r);
+    else if (r < 0)
         grpc_call_fail(c, r);
 }
 
@@ -47,6 +70,55 @@ static void fail_read(struct grpc_call *c, const ProtobufCMessage *msg, int code
 {
     api_note_unread(c, msg, code);
     grpc_call_fail(c, code);
+}
+
+/* Returns NULL unless a user reads keys. */
+static struct fair_lane *lane_of(struct grpc_call *c)
+{
+    const ProtobufCMessageDescriptor *kind = grpc_call_method(c)->request;
+
+    if (kind != &etcdserverpb__range_request__descriptor &&
+        kind != &etcdserverpb__txn_request__descriptor)
+        return NULL;
+    const struct slice user = access_who(c).name;
+    return user.n ? fair_lane(server_fair(grpc_call_app(c)), user, FAIR_READ) : NULL;
+}
+
+static void answer_now(struct grpc_call *c, struct fair_lane *lane)
+{
+    const struct api_state *st = grpc_call_state(c);
+    const struct server *s = grpc_call_app(c);
+    const uint64_t began_ns = lane ? server_now_ns(s) : 0;
+
+    st->answer(c, st->msg);
+    if (lane)
+        fair_note_time(lane, server_now_ns(s) - began_ns);
+}
+
+static void on_turn(struct fair_wait *w)
+{
+    struct api_state *st = container_of(w, struct api_state, turn);
+    struct grpc_call *c = take_ptr(&st->call);
+    const int r = access_check(c, st->msg);
+
+    if (r < 0)
+        fail_read(c, st->msg, r);
+    else
+        answer_now(c, lane_of(c));
+}
+
+static void answer_in_turn(struct grpc_call *c)
+{
+    struct api_state *st = grpc_call_state(c);
+    struct fair_lane *lane = lane_of(c);
+
+    st->turn.run = on_turn;
+    if (!lane || fair_is_open(lane))
+        answer_now(c, lane);
+    else if (fair_wait(lane, &st->turn, protobuf_c_message_get_packed_size(st->msg)) < 0)
+        fail_read(c, st->msg, ERR_TOO_MANY_REQUESTS);
+    else
+        st->call = c;
 }
 
 static void on_current(struct read_wait *w, int code)
@@ -60,7 +132,7 @@ static void on_current(struct read_wait *w, int code)
     if (code < 0)
         fail_read(c, st->msg, code);
     else
-        st->answer(c, st->msg);
+        answer_in_turn(c);
 }
 
 void api_read(struct grpc_call *c, const ProtobufCMessage *msg, bool serializable,
@@ -71,15 +143,14 @@ void api_read(struct grpc_call *c, const ProtobufCMessage *msg, bool serializabl
     st->read.done = on_current;
     st->read_began_ns = server_now_ns(grpc_call_app(c));
     int r = serializable ? 0 : server_read(grpc_call_app(c), &st->read);
-    if (r == 0) {
-        answer(c, msg);
-    } else if (r < 0) {
+    st->msg = msg;
+    st->answer = answer;
+    if (r == 0)
+        answer_in_turn(c);
+    else if (r < 0)
         fail_read(c, msg, r);
-    } else {
+    else
         st->call = c;
-        st->msg = msg;
-        st->answer = answer;
-    }
 }
 
 void api_cancel(struct grpc_call *c)
@@ -88,9 +159,11 @@ void api_cancel(struct grpc_call *c)
 
     if (st->pending)
         server_proposal_abandon(take_ptr(&st->pending));
-    if (take_ptr(&st->call))
+    if (take_ptr(&st->call) && !st->turn.lane)
         server_read_cancel(&st->read);
     server_await_pages_cancel(&st->retry.wait);
+    end_fetching(st);
+    fair_cancel(&st->turn);
     if (st->long_read)
         server_read_long_cancel(take_ptr(&st->long_read));
 }
@@ -119,6 +192,8 @@ void api_fail_inside(struct grpc_call *c, int code)
 {
     if (code == ERR_CANCELED || code == ERR_STOPPED)
         grpc_call_fail(c, code);
+    else if (code == -EDQUOT)
+        grpc_call_finish(c, GRPC_RESOURCE_EXHAUSTED, server_quota_refusal(grpc_call_app(c)));
     else
         grpc_call_finish(c, GRPC_UNKNOWN, err_text(code));
 }

@@ -6,7 +6,9 @@
 #ifndef ETCD_API_H
 #define ETCD_API_H
 
+#include "etcd/server/fair.h"
 #include "etcd/server/server.h"
+#include "etcd/server/server_usage.h"
 #include "wire/grpc/grpc.h"
 #include "wire/limits.h"
 
@@ -20,6 +22,7 @@ extern const struct grpc_method lock_methods[];
 extern const struct grpc_method election_methods[];
 extern const struct grpc_method health_methods[];
 extern const struct grpc_method auth_methods[];
+extern const struct grpc_method usage_methods[];
 /* watch_methods stands in watch_hub.h. */
 /* All of them; NULL ends it. Each method needs a row in access.c. */
 extern const struct grpc_method *const api_services[];
@@ -52,9 +55,12 @@ struct api_retry {
 struct api_state {
     struct proposal *pending;
     struct read_wait read;
+    struct fair_wait turn;
+    struct fair_lane *fetching; /* Unless it is NULL, the write has this weight in it. */
+    uint64_t fetching_weight;
     struct long_read *long_read;
     uint64_t read_began_ns; /* set by api_read */
-    struct grpc_call *call; /* while it waits for read */
+    struct grpc_call *call; /* while it waits for read or turn */
     const ProtobufCMessage *msg;
     void (*answer)(struct grpc_call *c, const ProtobufCMessage *msg);
     struct api_retry retry;

@@ -72,6 +72,8 @@ static void note_read(struct grpc_call *c, const ProtobufCMessage *msg, int code
     histogram_observe_ns(
         &m->request[is_range ? REQUEST_KIND_RANGE : REQUEST_KIND_READ_ONLY_TXN][code >= 0],
         now_ns - st->read_began_ns);
+    if (store_ns != NOT_READ && server_is_sampled(grpc_call_app(c)))
+        server_sample(grpc_call_app(c), access_who(c).name, msg, store_ns);
     if (is_range && store_ns != NOT_READ)
         histogram_observe_ns(&m->range[code >= 0], store_ns);
 }

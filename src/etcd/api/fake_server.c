@@ -285,6 +285,16 @@ int access_check(struct grpc_call *c, const ProtobufCMessage *msg)
     return 0;
 }
 
+struct fair *server_fair(struct server *s)
+{
+    return NULL;
+}
+
+const char *server_quota_refusal(const struct server *s)
+{
+    return "";
+}
+
 struct auth_who access_who(struct grpc_call *c)
 {
     return (struct auth_who){0};

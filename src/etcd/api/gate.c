@@ -1,8 +1,12 @@
 #include "etcd/api/gate.h"
 
+#include "election.pb-c.h"
 #include "etcd/api/access.h"
 #include "etcd/api/call_subject.h"
+#include "etcd/apply/txn.h"
+#include "etcd/server/fair.h"
 #include "etcd/server/server.h"
+#include "lock.pb-c.h"
 #include "wire/grpc/grpc_text.h"
 
 #define FIXED_TEXTS "etcdserver: " /* other texts of errors may quote the request */
@@ -11,6 +15,7 @@
 struct passage {
     struct grpc_call *call;
     struct read_wait read;
+    struct fair_wait turn;       /* Its run is set once the call has had to wait. */
     bool has_waited;             /* the message that is judged next */
     int wait_result;             /* 0: the member has caught up */
     bool seen;                   /* the next two are set */
@@ -122,6 +127,57 @@ static int catch_up(struct grpc_call *c)
     return r == 1 ? grpc_call_hold(c, on_gone) : r;
 }
 
+/* --- turns of writes --- */
+
+static bool writes(const ProtobufCMessage *msg)
+{
+    static const ProtobufCMessageDescriptor *const kinds[] = {
+        &etcdserverpb__put_request__descriptor,
+        &etcdserverpb__delete_range_request__descriptor,
+        &etcdserverpb__lease_grant_request__descriptor,
+        &etcdserverpb__lease_revoke_request__descriptor,
+        &v3lockpb__lock_request__descriptor,
+        &v3lockpb__unlock_request__descriptor,
+        &v3electionpb__campaign_request__descriptor,
+        &v3electionpb__proclaim_request__descriptor,
+        &v3electionpb__resign_request__descriptor};
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
+        if (is(msg, kinds[i]))
+            return true;
+    return is(msg, &etcdserverpb__txn_request__descriptor) && !txn_is_read_only((const void *)msg);
+}
+
+static void on_turn(struct fair_wait *w)
+{
+    grpc_call_resume(container_of(w, struct passage, turn)->call);
+}
+
+static void on_gone_before_turn(struct grpc_call *c)
+{
+    fair_cancel(&passage_of(c)->turn);
+}
+
+/* Returns 0, GRPC_HELD, or a refusal. */
+static int take_turn(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    struct server *s = grpc_call_app(c);
+    struct passage *p = *grpc_call_note(c);
+
+    if (!auth_enabled(server_auth(s)) || !writes(msg) || (p && p->turn.run))
+        return 0;
+    const struct slice user = access_who(c).name;
+    struct fair_lane *lane = user.n ? fair_lane(server_fair(s), user, FAIR_WRITE) : NULL;
+    if (!lane || fair_is_open(lane))
+        return 0;
+    p = passage_of(c);
+    if (!p)
+        return ERR_LIMIT;
+    p->turn.run = on_turn;
+    return fair_wait(lane, &p->turn, protobuf_c_message_get_packed_size(msg))
+               ?: grpc_call_hold(c, on_gone_before_turn);
+}
+
 /* --- the gate --- */
 
 /* Whether a member can answer it with keys without asking a leader. */
@@ -162,12 +218,12 @@ static int pass(const ProtobufCMessage *msg, int verdict)
 
 static int plain_gate(struct grpc_call *c, const ProtobufCMessage *msg)
 {
-    return pass(msg, judge(c, msg));
+    return pass(msg, judge(c, msg) ?: take_turn(c, msg));
 }
 
 static int noting_gate(struct grpc_call *c, const ProtobufCMessage *msg)
 {
-    int r = judge(c, msg);
+    int r = judge(c, msg) ?: take_turn(c, msg);
 
     see(c, msg, r);
     return pass(msg, r);

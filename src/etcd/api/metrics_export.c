@@ -5,6 +5,9 @@
 #include <sys/resource.h>
 
 #include "etcd/apply/alarm.h"
+#include "etcd/apply/quotas.h"
+#include "etcd/server/fair.h"
+#include "etcd/server/server_usage.h"
 #include "etcd/server/conf.h"
 #include "base/metrics.h"
 #include "etcd/api/metrics_activity.h"
@@ -327,6 +330,43 @@ static int render_process(const struct values *v, struct buf *out)
     return metrics_render(rows, ARRAY_LEN(rows), out);
 }
 
+/* A quota has no rows until its keys are counted. */
+static void render_quotas(struct server *s, bool limits, struct buf *out)
+{
+    const struct quotas *all = server_quotas(s);
+    size_t rendered = 0;
+
+    for (const struct key_quota *q = all->v; q < all->v + all->n; q++) {
+        uint64_t used = 0, limit = quota_limit_bytes(&q->spec, server_quota_bytes(s));
+        const struct metric row = {limits ? "stead_quota_limit_bytes" : "stead_quota_used_bytes",
+                                   limits ? "The quota of a prefix or user."
+                                          : "What counts against that quota.",
+                                   METRIC_GAUGE, METRIC_U64(limits ? &limit : &used),
+                                   METRIC_LABELS({"kind", quota_kind_names[q->spec.kind]},
+                                                 {"name", (const char *)q->spec.name.p})};
+        if (quotas_used(all, q, server_mvcc(s), &used))
+            metrics_render_more(&row, rendered++ == 0, out);
+    }
+}
+
+static void render_tenants(struct server *s, struct buf *out)
+{
+    const struct fair_stats *turns = fair_stats(server_fair(s));
+    const struct metric rows[] = {
+        {"stead_quota_refused_total", "Writes refused for a quota of a prefix or user.",
+         METRIC_COUNTER, METRIC_U64(&server_quotas(s)->refused)},
+        {"stead_turns_waiting", "Requests that wait for their user's turn.", METRIC_GAUGE,
+         METRIC_U64(&turns->waiting)},
+        {"stead_turns_refused_total",
+         "Requests refused because too many of their user's were waiting.", METRIC_COUNTER,
+         METRIC_U64(&turns->refused)},
+    };
+
+    metrics_render(rows, ARRAY_LEN(rows), out);
+    render_quotas(s, true, out);
+    render_quotas(s, false, out);
+}
+
 void metrics_export(struct server *s, const struct grpc_methods *methods,
                     const struct grpc_times *times, const uint64_t health[2], struct buf *out)
 {
@@ -335,6 +375,7 @@ void metrics_export(struct server *s, const struct grpc_methods *methods,
     take_values(s, methods, &v);
     render_member(&v, out);
     render_alarms(s, out);
+    render_tenants(s, out);
     render_known_peers(s, &v, out);
     render_gates(server_conf(s), out);
     metrics_activity(s, out);

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 #include "etcd/apply/apply.h"
 #include "etcd/apply/entry.h"
+#include "etcd/apply/quotas.h"
 #include "etcd/apply/txn.h"
 #include "etcd/v2/history.h"
 #include "net/ip.h"
@@ -300,6 +301,12 @@ static int check_quota(const struct admit_ctx *x, const struct admit_request *q,
 
     if (a->cost.data_bytes > ADMIT_WRITE_BYTES_MAX)
         return ERR_REQUEST_TOO_LARGE;
+    /* A write that is refused for its own quota raises no alarm, unless the store is full anyway.
+     */
+    const bool full = x->store_bytes >= quota || stands(x, a, ETCDSERVERPB__ALARM_TYPE__NOSPACE);
+    const int r = full ? 0 : quotas_admit(x, q, &a->cost);
+    if (r < 0)
+        return r;
     *ret_over = (is_only_way_out(x, q) ? 0 : x->store_bytes) + a->cost.data_bytes >= quota;
     if (*ret_over || stands(x, a, ETCDSERVERPB__ALARM_TYPE__NOSPACE))
         return ERR_NO_SPACE;

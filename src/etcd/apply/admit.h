@@ -52,6 +52,8 @@ struct admit_ctx {
     uint64_t max_request_bytes, max_txn_ops;
     uint64_t quota_bytes; /* 0: none */
     uint64_t store_bytes;
+    struct quotas *quotas; /* Those of prefixes and users (quotas.h), or NULL. */
+    size_t leases;
     uint64_t overhead_bytes; /* The store has these too, but they do not count against the quota. */
     struct cost pending;     /* of what was admitted and is not applied yet */
     struct pending_values *values; /* with its ids set; the request's values are noted in it */
@@ -69,8 +71,8 @@ struct admit_result {
 /* Judges a request and puts its entry into the buffer, which is emptied first. 0, or the code that
  * the client gets: what txn.h says of its form, ERR_REQUEST_TOO_LARGE, ERR_PERMISSION_DENIED,
  * ERR_CORRUPT, ERR_NO_SPACE, ERR_NAME_NOT_UTF8, ERR_UNKNOWN_ENUM, ERR_ALARM_TYPE, ERR_BAD_URLS,
- * ERR_COMPACTED, ERR_FUTURE_REV, or ERR_TOO_MANY_REQUESTS if it may fit once the writes before it
- * are applied. ret is always set. */
+ * ERR_COMPACTED, ERR_FUTURE_REV, -EDQUOT, or ERR_TOO_MANY_REQUESTS if it may fit once the writes
+ * before it are applied. ret is always set. */
 int admit(const struct admit_ctx *x, const struct admit_request *q, struct buf *entry,
           struct admit_result *ret);
 

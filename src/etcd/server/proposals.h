@@ -22,6 +22,8 @@ struct proposal {
     void (*done)(void *ctx, int code, const ProtobufCMessage *response); /* or NULL */
     void *ctx;
     struct cost cost;
+    struct fair_lane *lane; /* Unless it is NULL, the request has this weight in it. */
+    uint64_t weight;
     int request_case; /* of its RaftRequest; 0: it is a change of members or of the v2 API */
     bool abandoned;   /* who asked has gone */
 };

@@ -41,6 +41,7 @@ static struct server *new_server(const struct etcd_conf *conf, struct machine *m
     server_read_init(s);
     server_long_init(s);
     server_fetch_init(s);
+    server_usage_init(s);
     server_defrag_init(s);
     server_propose_init(s);
     server_auth_init(s);
@@ -173,6 +174,7 @@ void server_free(struct server *s)
     server_fail_pending(s); /* a start that failed */
     server_forget_later(s);
     server_long_free(s);
+    server_usage_free(s);
     watch_hub_free(s->watches);
     s->network->free(s->peers);
     server_transfers_free(s);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "etcd/apply/apply_v2.h"
 #include "etcd/apply/entry.h"
+#include "wire/pb/pb.h"
 
 static void answer(struct server *s, uint64_t id, int code, ProtobufCMessage *resp)
 {
@@ -76,6 +77,10 @@ static void tell(struct server *s, const struct raft_entry *e, const struct appl
     int kind = request_kind_of((int)req->request_case);
 
     note_duration(s, e->index, took_ns);
+    const struct slice user = req->header ? pb_slice(req->header->username) : SLICE_EMPTY;
+    server_sample(s, user, &req->base, took_ns);
+    if (user.n)
+        fair_note_time(fair_lane(s->fair, user, FAIR_WRITE), took_ns);
     if (kind >= 0)
         histogram_observe_ns(&s->metrics.apply[kind][code == 0], took_ns);
     if (code == 0 && req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT)

@@ -5,11 +5,13 @@
 #include "crypto/digest.h"
 #include "etcd/apply/alarm.h"
 #include "etcd/apply/apply.h"
+#include "etcd/apply/quotas.h"
 #include "etcd/auth/jwt.h"
 #include "etcd/lease/expiry_clock.h"
 #include "etcd/peer/peers.h"
 #include "etcd/server/autocompact.h"
 #include "etcd/server/conf.h"
+#include "etcd/server/fair.h"
 #include "etcd/server/hash_vote.h"
 #include "etcd/server/log_writer.h"
 #include "etcd/server/machine.h"
@@ -18,6 +20,7 @@
 #include "etcd/server/proposals.h"
 #include "etcd/server/server.h"
 #include "etcd/server/server_metrics.h"
+#include "etcd/server/server_usage.h"
 #include "etcd/server/server_v2.h"
 #include "io/server.h"
 
@@ -33,6 +36,7 @@
 #define SPACE_HEADROOM                                                                             \
     (16ULL * 1024 * 1024)          /* kept reserved on disk for the store beyond what is accepted */
 #define UNAPPLIED_MAX         5000 /* upstream: beyond it "too many requests" */
+#define UNAPPLIED_RESERVE     2000 /* more for the member's own: two seconds of expiring leases */
 #define UNCOMMITTED_BYTES_MAX (64u * 1024 * 1024)
 #define MESSAGE_BYTES_MAX     (1024u * 1024) /* of entries in one message: upstream's */
 #define PROPOSE_OVERHEAD      64             /* bytes a log record adds to a request, at most */
@@ -436,6 +440,9 @@ struct server {
     struct compaction compaction;
     struct store_steps steps;
     struct quota quota;
+    struct quotas quotas;
+    struct server_usage *usage;
+    struct fair *fair;
     struct background_check check;
     size_t views;
     struct long_reads long_reads;

@@ -252,7 +252,7 @@ static int start_raft(struct server *s, const struct wal_recovered *rec, const s
                            .election_ticks = (unsigned)(c->election_ms / c->heartbeat_ms),
                            .pre_vote = c->pre_vote,
                            .message_bytes_max = MESSAGE_BYTES_MAX,
-                           .unapplied_max = MAX((size_t)UNAPPLIED_MAX, x->n + UNAPPLIED_MAX),
+                           .unapplied_max = x->n + UNAPPLIED_MAX + UNAPPLIED_RESERVE,
                            .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX};
 
     /* Below the mark a segment may hold older entries, until it is removed whole. The term at

@@ -51,7 +51,8 @@ void server_propose_free(struct server *s)
 
 static int hold(struct server *s, uint64_t id, enum raft_entry_type type, struct slice data)
 {
-    if (s->held.bytes + data.n > UNCOMMITTED_BYTES_MAX || s->proposals.n >= UNAPPLIED_MAX)
+    if (s->held.bytes + data.n > UNCOMMITTED_BYTES_MAX ||
+        s->proposals.n >= UNAPPLIED_MAX + UNAPPLIED_RESERVE)
         return ERR_TOO_MANY_REQUESTS;
     struct held *h = xmalloc(sizeof *h + data.n);
     *h = (struct held){.id = id, .type = type, .n = data.n};
@@ -87,6 +88,8 @@ void server_end_proposal(struct server *s, struct proposal *p, int code,
 
     if (kind >= 0)
         histogram_observe_ns(&s->metrics.request[kind][code >= 0], server_now_ns(s) - p->began_ns);
+    if (p->lane)
+        fair_write_end(p->lane, p->weight);
     proposals_end(&s->proposals, p, code, response);
 }
 
@@ -186,10 +189,20 @@ void server_pass_held(struct server *s)
         pass_held(s, st.leader);
 }
 
+/* The rest of the log's queue is kept for expiry, alarms and what else members propose. */
+static bool log_is_crowded(const struct server *s)
+{
+    struct raft_status st;
+
+    raft_status(s->raft, &st);
+    return st.state == RAFT_LEADER ? st.last - st.applied >= UNAPPLIED_MAX
+                                   : s->proposals.n >= UNAPPLIED_MAX;
+}
+
 int server_hear_proposals(struct server *s, const struct raft_message *m)
 {
     struct raft_message part = *m;
-    int r = 0;
+    int r = log_is_crowded(s) ? ERR_TOO_MANY_REQUESTS : 0;
 
     /* Each part ends with a change of members, if it has one, so -EBUSY concerns its last entry. */
     for (size_t i = 0; r == 0 && i < m->nentries; i++) {
@@ -221,6 +234,8 @@ static int ask_admission(struct server *s, const struct admit_request *q, struct
                                 .store_bytes = server_quota_used(s),
                                 .overhead_bytes =
                                     db_format_overhead(s->db) + mvcc_index_bytes_due(s->mvcc),
+                                .quotas = &s->quotas,
+                                .leases = lease_count(s->leases),
                                 .pending = s->proposals.cost,
                                 .values = &s->proposals.values,
                                 .has_room = server_has_room,
@@ -237,6 +252,17 @@ static int ask_admission(struct server *s, const struct admit_request *q, struct
     return r;
 }
 
+/* Whether it is a write of keys or a new lease, with which clients can flood the log. */
+static bool is_bulk(const struct admit_request *q)
+{
+    if (!q->msg)
+        return q->v2 && q->v2->method != V2_SYNC;
+    return q->what == STEADPB__RAFT_REQUEST__REQUEST_PUT ||
+           q->what == STEADPB__RAFT_REQUEST__REQUEST_TXN ||
+           q->what == STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE ||
+           q->what == STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT;
+}
+
 /* Everything that this member proposes comes through here. The id is given here. */
 static int propose(struct server *s, struct admit_request q, proposal_done *done, void *ctx,
                    struct proposal **ret)
@@ -248,13 +274,19 @@ static int propose(struct server *s, struct admit_request q, proposal_done *done
     int r = s->stopping ? ERR_STOPPED : ask_admission(s, &q, &cost);
     if (r < 0)
         return r;
-    r = submit(s, q.id, type, buf_slice(&s->propose_buf));
+    r = is_bulk(&q) && log_is_crowded(s) ? ERR_TOO_MANY_REQUESTS
+                                         : submit(s, q.id, type, buf_slice(&s->propose_buf));
     if (r < 0) {
         s->stats.proposals_failed++;
         return r == -EINVAL ? ERR_NOT_ENOUGH_STARTED : r;
     }
     struct proposal *p = proposals_add(&s->proposals, q.id, server_now_ns(s), &cost);
     p->request_case = (int)q.what;
+    if (q.who.name.n) {
+        p->lane = fair_lane(s->fair, q.who.name, FAIR_WRITE);
+        p->weight = fair_write_begin(
+            p->lane, MAX(cost.data_bytes + cost.scratch_bytes, (uint64_t)s->propose_buf.n));
+    }
     p->done = done;
     p->ctx = ctx;
     if (ret)

@@ -294,6 +294,7 @@ static void on_tick(struct server *s)
     server_check_maybe(s, now);
     server_shrink_maybe(s);
     server_quota_tick(s);
+    server_usage_tick(s);
     server_wake_committed(s);
     server_long_tick(s, now);
     server_history_tick(s, now);
@@ -310,6 +311,8 @@ void server_woken(void *server, enum wake what)
 {
     struct server *s = server;
 
+    if (what == WAKE_SOON)
+        fair_step(s->fair);
     if (what == WAKE_TICK)
         on_tick(s);
     else if (what == WAKE_RAFT)

@@ -4,7 +4,7 @@ lib_etcd_store = static_library('etcd_store',
   'db_checkpoint.c', 'db_compact.c', 'db_copy.c', 'db_defrag.c', 'db_mark.c', 'db_own.c', 'db_pages.c', 'db_root.c', 'db_space.c',
   'db_read_ahead.c', 'db_write_back.c', 'pace.c',
   'blocks.c', 'counts.c', 'table.c', 'history.c', 'index.c', 'index_iter.c', 'index_old.c', 'journal.c', 'links.c',
-  'memtable.c', 'merged.c', 'rows.c', 'spill.c',
+  'memtable.c', 'merged.c', 'rows.c', 'spill.c', 'usage.c',
   'mvcc.c', 'mvcc_beside.c', 'mvcc_check.c', 'mvcc_compact.c', 'mvcc_count.c', 'mvcc_events.c', 'mvcc_hash.c', 'mvcc_import.c',
   'mvcc_index.c', 'mvcc_lease.c', 'mvcc_range.c', 'mvcc_state.c', 'mvcc_sum.c', 'mvcc_tombstone.c', 'mvcc_view.c', 'mvcc_walk.c', 'mvcc_write.c',
   include_directories: inc, dependencies: [dep_etcd_file, dep_lmdb, dep_ssl])

@@ -102,6 +102,8 @@ int mvcc_open(struct db *db, struct mvcc **ret, struct err *e)
     bool fresh = rc == ERR_KEY_NOT_FOUND;
     if (rc == 0 || fresh)
         rc = mvcc_compare_counts(&r, &m->s, !fresh) ?: mvcc_sum_read(&r, &m->s);
+    if (rc == 0 && (rc = mvcc_usage_open(m)) < 0)
+        err_say(e, rc, "%s", m->damage.msg);
     if (rc == 0)
         rc = settle_tables(m, &r, e);
     if (rc == 0)
@@ -123,6 +125,10 @@ void mvcc_free(struct mvcc *m)
     memtable_deinit(&m->memtable);
     journal_deinit(&m->journal);
     expansion_deinit(&m->expansion);
+    if (!m->view) {
+        usage_table_free(m->usage);
+        usage_table_free(m->next_usage);
+    }
     free(m);
 }
 
@@ -254,7 +260,7 @@ int mvcc_meta_each(struct mvcc *m, const char *prefix, mvcc_meta_fn *each, void 
 int mvcc_flush(struct mvcc *m)
 {
     assert(!m->writing);
-    int rc = mvcc_rows_flush(m);
+    int rc = mvcc_rows_flush(m) ?: mvcc_usage_flush(m);
     buf_shrink(&m->scratch, SCRATCH_KEEP);
     if (rc < 0 || !m->dirty)
         return rc;

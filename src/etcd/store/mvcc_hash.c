@@ -296,7 +296,8 @@ static int hash_pair(void *ctx, struct slice key, struct slice payload)
 {
     struct hashing_all *h = ctx;
 
-    if (!h->skipped.n || !slice_eq(key, h->skipped))
+    if (!h->skipped.n ||
+        !(slice_eq(key, h->skipped) || slice_eq_str(key, MVCC_VALUE_PREFIX MVCC_USAGE_NAME)))
         h->crc = crc32c(crc32c(h->crc, key.p, key.n), payload.p, payload.n);
     return 0;
 }

@@ -9,6 +9,7 @@
 #include "etcd/store/links.h"
 #include "etcd/store/merged.h"
 #include "etcd/store/mvcc.h"
+#include "etcd/store/usage.h"
 
 struct short_key {
     uint32_t n;
@@ -90,6 +91,7 @@ struct mvcc {
 
     struct table_sum rows; /* of rows.h; a value in meta keeps it */
     bool rows_changed;
+    struct usage_table *usage, *next_usage; /* Either may be NULL. A view borrows them. */
 
     struct memtable memtable;
     struct journal journal;

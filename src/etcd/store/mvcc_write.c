@@ -71,6 +71,8 @@ int mvcc_write_version(struct mvcc *m, const struct table_reader *r, const struc
         rc = (is_newest ? history_append : history_insert)(m->db, &m->s.sums[DB_HISTORY],
                                                            &m->scratch, rec);
     if (rc == 0)
+        mvcc_usage_note(m, rec, 1);
+    if (rc == 0)
         rc = mvcc_index_put(m, r, rec->key, &entry, was_live);
     if (rc == 0 && old && old->lease)
         rc = mvcc_lease_detach(m, old->lease, old->mod);

@@ -158,6 +158,18 @@ scene_users() {
     show OURS --user root:secret auth disable
 }
 
+scene_quota() {
+    title "A quota stops one application, and top shows who takes the space"
+    show OURS quota set prefix logs/ 200B
+    show DEBIAN put logs/last started
+    show OURS put logs/last stopped
+    check "its history counts too" answer_has 'quota exceeded'
+    show DEBIAN put machines/db2 up
+    check "the others go on" answer_is OK
+    show OURS top --sample=0s --limit=3
+    check "the largest prefix is listed" answer_has machines/
+}
+
 scene_backup() {
     title "A backup, an increment, and a store made of both"
     show OURS snapshot save "$DIR/full"
@@ -393,6 +405,7 @@ main() {
     scene_compaction
     scene_http
     scene_users
+    scene_quota
     scene_backup
     scene_kill
     scene_cluster

@@ -1,0 +1,62 @@
+"""One user's latency while another floods the member: python3 bench/etcd_floods.py ETCD..., with PYTHONPATH=tests."""
+import subprocess
+import sys
+import tempfile
+import time
+
+import grpc
+
+from etcd_users import add_users, log_in
+from harness.api import METHODS, message, op_put
+from harness.server import Server, metric
+
+SECONDS = 3
+# The method, its request, the connections, and the calls that each keeps open.
+FLOODS = {
+    "small puts": ("Put", dict(key=b"bench/a", value=bytes(100)), 100, 100),
+    "1 MB puts": ("Put", dict(key=b"bench/a", value=bytes(1_000_000)), 50, 2),
+    "reads of 1 key": ("Range", dict(key=b"bench/list/0"), 100, 100),
+    "reads of 1,000 keys": ("Range", dict(key=b"bench/list/", range_end=b"bench/list0", keys_only=True), 100, 20),
+}
+
+
+def probe(api, token):
+    """The sorted milliseconds of a put and a read, and how many were refused."""
+    took, refused, end = [], 0, time.monotonic() + SECONDS
+    while (began := time.monotonic()) < end:
+        try:
+            api.Put(key=b"probe", metadata=[("token", token)])
+            api.Range(key=b"probe", metadata=[("token", token)])
+        except grpc.RpcError:
+            refused += 1
+        took.append((time.monotonic() - began) * 1000)
+        time.sleep(0.005)
+    return sorted(took), refused
+
+
+def measure(binary, method, fields, connections, calls):
+    with Server(binary, args=["--bcrypt-cost=4"]) as server, tempfile.NamedTemporaryFile(buffering=0) as file:
+        api = server.start().api
+        for first in range(0, 1000, 100):
+            api.Txn(success=[op_put(b"bench/list/%d" % i) for i in range(first, first + 100)])
+        add_users(api)
+        api.AuthEnable()
+        root, (path, request, _) = log_in(api, "root"), METHODS[method]
+        body = message(request)(**fields).SerializeToString()
+        file.write(b"\0" + len(body).to_bytes(4, "big") + body)
+        with subprocess.Popen(["h2load", "-D60", f"-c{connections}", f"-m{calls}", "-d", file.name, "-Hcontent-type: application/grpc",
+                               f"-Htoken: {log_in(api)}", server.url + path], stdout=subprocess.DEVNULL) as flood:
+            try:
+                time.sleep(0.5)
+                took, refused = probe(api, root)
+            finally:
+                flood.kill()
+        served = metric(server, "etcd_mvcc_put_total" if method == "Put" else "etcd_mvcc_range_total") - len(took)
+        return (f"median {took[len(took) // 2]:.1f} ms, worst {took[-1]:.0f} ms, {refused} of {len(took)} refused; "
+                f"the flood got {served - 1000 * (method == 'Put'):.0f} through")
+
+
+if __name__ == "__main__":
+    for name, load in FLOODS.items():
+        for etcd in sys.argv[1:]:
+            print(f"{name}, {etcd}: {measure(etcd, *load)}", flush=True)

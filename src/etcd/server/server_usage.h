@@ -1,0 +1,30 @@
+/*
+ * server_usage: who takes the member's space and time. It keeps the quotas' counters up to date,
+ * and tells samplers of requests.
+ */
+#ifndef ETCD_SERVER_USAGE_H
+#define ETCD_SERVER_USAGE_H
+
+#include "etcd/server/server.h"
+
+void server_usage_init(struct server *s);
+void server_usage_free(struct server *s);
+void server_usage_tick(struct server *s);
+
+/* Returns the quotas (apply/quotas.h), which are valid until the next entry is applied. */
+const struct quotas *server_quotas(struct server *s);
+/* Returns the client's message for the -EDQUOT that a proposal has just got. */
+const char *server_quota_refusal(const struct server *s);
+
+/* Hears of each read of keys and each applied request, until it is taken out of its list. */
+struct sampler {
+    struct list link;
+    void (*note)(struct sampler *x, struct slice user, const ProtobufCMessage *request,
+                 uint64_t took_ns);
+};
+void server_add_sampler(struct server *s, struct sampler *x);
+bool server_is_sampled(const struct server *s);
+void server_sample(struct server *s, struct slice user, const ProtobufCMessage *request,
+                   uint64_t took_ns);
+
+#endif
