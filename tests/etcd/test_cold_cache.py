@@ -96,7 +96,16 @@ def compaction(server):
     assert metric(server, "etcd_debugging_mvcc_db_compaction_keys_total") == 2 * len(KEYS[::10])
 
 
-@pytest.mark.parametrize("work", [gets, lists, puts, transaction, revocation, large_delete, compaction])
+def watchers(server):
+    with server.api.watch() as live, server.api.watch() as behind:
+        live.create(KEYS[10], prev_kv=True)
+        server.api.Put(key=KEYS[10], value=b"new")
+        assert live.events(1)[0].prev_kv.value == value_of(KEYS[10])
+        behind.create(KEYS[100], range_end=KEYS[200], start_revision=1, prev_kv=True)
+        assert sorted(event.kv.key for event in behind.events(120)) == sorted(KEYS[100:200] + KEYS[100:200:10] * 2)
+
+
+@pytest.mark.parametrize("work", [watchers, gets, lists, puts, transaction, revocation, large_delete, compaction])
 def test_other_threads_read_the_disk(cold, work):
     faults, fetches = loop_faults(cold), metric(cold, "stead_page_fetches_total")
     work(cold)

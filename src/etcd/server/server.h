@@ -40,8 +40,8 @@ struct tls_context;
 /* --- life cycle, for main --- */
 
 /* Threads that libuv's pool needs so that no kind of work waits for another: two each for hashes
- * and copies, for long reads, and for what writes wait for, and seven for fetches of pages. */
-#define SERVER_POOL_THREADS "13"
+ * and copies, for long reads, and for what writes wait for, and eight for fetches of pages. */
+#define SERVER_POOL_THREADS "14"
 
 /* Fails where server_open would fail because of the settings alone; touches no data. */
 int server_check_conf(const struct etcd_conf *conf, struct err *e);

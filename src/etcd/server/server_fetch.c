@@ -159,9 +159,20 @@ static void resume(struct page_wait *w)
 
     if (s->stopping)
         return;
+    if (w == &s->fetches.own[FETCH_EVENTS].wait)
+        watch_hub_fetched(s->watches);
     server_wake_committed(s);
     server_long_step(s);
     server_fetch(s, FETCH_UPKEEP, mvcc_upkeep_misses(s->mvcc));
+}
+
+bool server_fetch_events(void *server)
+{
+    struct server *s = server;
+    const bool missed = mvcc_misses(s->mvcc)->n > 0;
+
+    server_fetch(s, FETCH_EVENTS, mvcc_misses(s->mvcc));
+    return missed;
 }
 
 bool server_may_write(struct server *s)

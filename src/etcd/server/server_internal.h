@@ -351,6 +351,7 @@ enum fetch_kind {
     FETCH_WRITE,  /* Committed entries and commits wait for it. */
     FETCH_STEP,   /* A compaction or server_deferred.c waits for it. */
     FETCH_UPKEEP, /* See mvcc_upkeep_misses. */
+    FETCH_EVENTS, /* Watchers that are behind wait for it. */
     FETCH_KINDS
 };
 
@@ -610,6 +611,8 @@ static inline bool server_is_fetching(const struct server *s, enum fetch_kind ki
 {
     return s->fetches.own[kind].wait.fetch != NULL;
 }
+/* As watch_hub_conf.fetch. */
+bool server_fetch_events(void *server);
 /* As mvcc_may_write, and fetches what is missing. */
 bool server_may_write(struct server *s);
 

@@ -395,6 +395,7 @@ static void make_watches(struct server *s)
 {
     struct watch_hub_conf wc = {
         .header = fill_header,
+        .fetch = server_fetch_events,
         .header_ctx = s,
         .mvcc = s->mvcc,
         .progress_interval_ns = s->conf->watch_progress_ns,

@@ -38,7 +38,10 @@ static void begin_response(struct watcher *w, struct watch_budget *budget)
     struct mvcc *m = w->stream->hub->conf.mvcc;
     struct watch_pos from = {w->next_rev, 0}, until = {mvcc_revision(m) + 1, 0};
 
-    if (watcher_awaits_expansion(w)) {
+    mvcc_allow(m, UINT64_MAX); /* If its keys' pages are not cached, it waits. */
+    const bool awaits_expansion = watcher_awaits_expansion(w);
+    mvcc_allow_all(m, false);
+    if (awaits_expansion) {
         until.rev = mvcc_expanding(m);
         watcher_set_held(w);
         watch_budget_take(budget, WATCH_STEP_PER_WAITER, 0);
@@ -133,6 +136,7 @@ void watch_hub_compacted(struct watch_hub *h, int64_t compact_rev)
     watch_hub_flush(h);
     compact_streams(&h->feed, compact_rev);
     compact_streams(&h->blocked, compact_rev);
+    compact_streams(&h->fetching, compact_rev);
 }
 
 /* --- progress --- */

@@ -14,7 +14,27 @@
 int watch_history_read(struct watch_stream *s, struct watch_pos from, int64_t last_rev,
                        int (*each)(void *ctx, const struct mvcc_event *ev), void *ctx)
 {
-    return mvcc_events_from(s->hub->conf.mvcc, from.rev, from.sub, last_rev, each, ctx);
+    struct watch_hub *h = s->hub;
+
+    mvcc_allow(h->conf.mvcc, UINT64_MAX);
+    const int r = mvcc_events_from(h->conf.mvcc, from.rev, from.sub, last_rev, each, ctx);
+    mvcc_allow_all(h->conf.mvcc, false);
+    if (r < 0 && h->conf.fetch && h->conf.fetch(h->conf.header_ctx) && !s->blocked) {
+        list_del(&s->feed_link);
+        list_add_tail(&h->fetching, &s->feed_link);
+    }
+    return r;
+}
+
+void watch_hub_fetched(struct watch_hub *h)
+{
+    if (list_empty(&h->fetching))
+        return;
+    /* The fetch was the first stream's, so the next one should be another's. */
+    struct list *first = h->fetching.next;
+    list_del(first);
+    list_add_tail(&h->fetching, first);
+    list_splice_tail(&h->feed, &h->fetching);
 }
 
 int watch_event_put_prev(struct mvcc *m, struct buf *out, const struct mvcc_event *ev)

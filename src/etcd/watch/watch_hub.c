@@ -19,6 +19,7 @@ struct watch_hub *watch_hub_new(const struct watch_hub_conf *c)
     map_init(&h->queues, c->seed);
     list_init(&h->feed);
     list_init(&h->blocked);
+    list_init(&h->fetching);
     list_init(&h->notify);
     list_init(&h->ended);
     h->frees_left = WATCH_STEP_FREES;

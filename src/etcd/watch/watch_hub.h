@@ -36,6 +36,9 @@ struct watch_hub;
 struct watch_hub_conf {
     /* Fills an answer's header as of now. NULL: headers carry the revision only. */
     void (*header)(void *ctx, Etcdserverpb__ResponseHeader *ret);
+    /* Returns whether the last read has missed uncached pages, and then has watch_hub_fetched
+     * called later. It gets header_ctx too, and may be NULL for a store that blocks. */
+    bool (*fetch)(void *ctx);
     void *header_ctx;
     struct mvcc *mvcc;
     uint64_t progress_interval_ns; /* --watch-progress-notify-interval */
@@ -44,6 +47,8 @@ struct watch_hub_conf {
 };
 struct watch_hub *watch_hub_new(const struct watch_hub_conf *c);
 void watch_hub_free(struct watch_hub *h);
+/* Lets the watchers that have missed pages try again. */
+void watch_hub_fetched(struct watch_hub *h);
 
 /* The events of one write, in order, all of revision rev. Called right after the apply. They are
  * encoded here for those that watch them (ev may go afterwards) and wait for the flush; local

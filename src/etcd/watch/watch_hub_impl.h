@@ -144,7 +144,7 @@ struct watch_stream {
     struct grpc_call *call; /* NULL once it has ended. */
     struct list ended_link; /* In hub->ended from then on. */
     struct list synced, behind;
-    struct list feed_link;   /* hub->feed or hub->blocked while behind is not empty */
+    struct list feed_link;   /* hub->feed, blocked or fetching while behind is not empty */
     struct list notify_link; /* hub->notify while nnotify > 0 */
     uint64_t notify_at_ns;
     int64_t next_id;
@@ -248,6 +248,7 @@ struct watch_hub {
     struct watch_index *herd_index; /* empty but during a pass of watch_herd.c */
     struct map ids;                 /* (stream, id) -> watcher */
     struct list feed, blocked;      /* streams with watchers behind */
+    struct list fetching;           /* Such streams wait here for uncached pages. */
     struct list notify;             /* streams with progress_notify watchers */
     struct list ended;              /* These streams still have watchers to be freed. */
     size_t frees_left;              /* Of WATCH_STEP_FREES, until the next step. */

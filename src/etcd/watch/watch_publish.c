@@ -308,7 +308,10 @@ bool watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t 
 
     assert(!h->publishing);
     h->publishing = true;
+    /* A watcher whose previous value is not cached falls behind, and waits for it there. */
+    mvcc_allow(h->conf.mvcc, UINT64_MAX);
     const bool held = publish_streams(&p);
+    mvcc_allow_all(h->conf.mvcc, false);
     publish_locals(&p);
     h->publishing = false;
     return held;
