@@ -96,7 +96,7 @@ static size_t drop_stalled(struct conn *c, size_t min_bytes)
     return n;
 }
 
-/* One share is left, which is what the queues of slow streams may take. */
+/* Frees up to three quarters of the budget, so that many waiting responses can go at once. */
 static void make_room(struct io_server *s)
 {
     struct send_budget *b = s->budget;

@@ -5,6 +5,7 @@ import resource
 import socket
 import ssl
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
@@ -123,13 +124,12 @@ def test_ten_thousand_watchers_of_one_prefix(new_server, tmp_path, keep, connect
     server = new_server(scheme="https", args=[*FLAGS, f"--cert-file={cert}", f"--key-file={key}"]).start()
     api = keep(Api(server.target, grpc.ssl_channel_credentials(pki.ca.read_bytes())))
     tls = ssl.create_default_context(cafile=pki.ca)
-    with grows_at_most(server, 64):
-        clients = [keep(Client(server, wide=i % 2, tls=tls)).watch(each, prev_kv=True) for i in range(connections)]
+    with grows_at_most(server, 64), ThreadPoolExecutor(6) as pool:
+        clients = list(pool.map(lambda i: keep(Client(server, wide=i % 2, tls=tls)).watch(each, prev_kv=True), range(connections)))
         for i in range(40):
             api.Put(key=b"p/%d" % i, value=b"x" * 1000)
         api.DeleteRange(**PREFIX)
-        for client in clients:  # Each reads while all later ones do not.
-            client.receives(each, 80, 2)
+        list(pool.map(lambda client: client.receives(each, 80, 2), clients[::3]))  # The others never read.
 
 
 @pytest.mark.parametrize("fragment", [False, True])

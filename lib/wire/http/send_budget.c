@@ -4,7 +4,7 @@ enum send_grant send_budget_grant(const struct send_account *a)
 {
     const struct send_budget *b = a ? a->budget : NULL;
 
-    if (!b || b->used < b->max / SEND_SHARES)
+    if (!b || b->used < b->max / SEND_AHEAD_DIVISOR)
         return SEND_AHEAD;
     if (b->used < b->max || (b->capped < b->max && send_account_held(a) < SEND_BACKLOG_BYTES))
         return SEND_LARGE;

@@ -18,6 +18,8 @@
 #define SEND_BURST_BYTES (8u * 1024 * 1024)
 /* It takes this many connections to make others wait, however large their responses are. */
 #define SEND_SHARES 4
+/* Streams queue ahead only within this fraction of the budget. More would hardly be faster. */
+#define SEND_AHEAD_DIVISOR 8
 
 struct http_peer;
 struct send_account;

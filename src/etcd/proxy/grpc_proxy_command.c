@@ -295,7 +295,8 @@ static int listen_at(struct running *run, const struct grpc_endpoint *at, struct
     int r = io_server_new(&conf, &run->io[run->io_open], e);
 
     if (r == 0 && methods)
-        io_server_set_budget(run->io[run->io_open], grpc_methods_set_budget(methods, f->buffer_max ?: SIZE_MAX));
+        io_server_set_budget(run->io[run->io_open],
+                             grpc_methods_set_budget(methods, f->buffer_max ?: SIZE_MAX));
     return r < 0 ? r : io_server_listen_at(run->io[run->io_open++], &where, NULL, e);
 }
 

@@ -54,7 +54,7 @@
 #define WATCH_GATHER_HITS (128u * 1024)
 /* Pairs of one write beside. A write with more (a range delete under many watchers) leaves the
  * watchers that do not fit behind; the feed serves them one by one. */
-#define WATCH_HITS_MAX (128u * 1024)
+#define WATCH_HITS_MAX (32u * 1024)
 /* The same goes for a revision with more events that somebody watches, or more encoded bytes. */
 #define WATCH_REVISION_EVENTS 2000
 #define WATCH_REVISION_BYTES  (4u * 1024 * 1024)

@@ -10,6 +10,7 @@ struct publish {
     size_t i;        /* the event being matched */
     uint32_t place;  /* 1 + its place in hub->gathered; 0: nobody was hit yet */
     size_t gathered; /* Of its events, so far. */
+    size_t hits_max;
 };
 
 /* Encodes the event in the form asked for, once. False: it cannot be had now. */
@@ -74,8 +75,7 @@ static void match_watcher(void *ctx, struct watch_key *k)
     struct watch_touched *t = touch(h, w);
     if (t->behind_rev)
         return;
-    if (h->hits.n >= WATCH_GATHER_HITS + WATCH_HITS_MAX ||
-        !gather_event(p, w->flags & WATCH_PREV_KV)) {
+    if (h->hits.n >= p->hits_max || !gather_event(p, w->flags & WATCH_PREV_KV)) {
         t->behind_rev = p->rev;
         *vec_push(&h->overflowed) = w;
         return;
@@ -92,7 +92,11 @@ static void match_watcher(void *ctx, struct watch_key *k)
 bool watch_publish_old(struct watch_hub *h, const struct watch_index *to,
                        const struct mvcc_event *ev)
 {
-    struct publish p = {.h = h, .ev = ev, .n = 1, .rev = ev->kv.mod_rev};
+    struct publish p = {.h = h,
+                        .ev = ev,
+                        .n = 1,
+                        .rev = ev->kv.mod_rev,
+                        .hits_max = WATCH_GATHER_HITS + WATCH_HITS_MAX};
 
     h->overflowed.n = 0;
     watch_index_match(to, ev->kv.key, match_watcher, &p);
@@ -119,6 +123,7 @@ static bool publish_streams(struct publish *p)
         return false;
     if (h->hits.n && h->plain.n + h->full.n + write_bytes(p) > WATCH_GATHER_BYTES)
         watch_hub_flush(h);
+    p->hits_max = h->hits.n + MAX((size_t)WATCH_HITS_MAX, watch_index_count(h->index));
     for (p->i = 0; p->i < p->n; p->i++) {
         p->place = 0;
         h->overflowed.n = 0;
