@@ -4,6 +4,7 @@
 
 #define RESERVE_PART      8           /* Of the quota. Logins may use half of the reserve. */
 #define RESERVE_BYTES_MAX (64U << 20) /* Enough for tens of thousands of revocations. */
+#define BULK_PERCENT      70 /* Of the quota. Clients with quotas of their own go on until 85%. */
 #define LARGE_BYTES       (64U << 10) /* Beside such a write, one more call costs little. */
 #define PAGE_BYTES        4096
 #define FRESH_NS          NS_PER_S /* Other clients use the quota too. */
@@ -23,6 +24,8 @@ static bool fits(const struct etcd_space *s, enum write_priority priority, uint6
 {
     const uint64_t reserve = MIN(s->quota_bytes / RESERVE_PART, (uint64_t)RESERVE_BYTES_MAX);
 
+    if (s->quota_bytes && priority == WRITE_BULK)
+        return s->reported_bytes + s->written_bytes + bytes <= s->quota_bytes / 100 * BULK_PERCENT;
     return !s->quota_bytes || s->reported_bytes + s->written_bytes + bytes +
                                       (priority == WRITE_LOGIN ? reserve / 2 : reserve) <=
                                   s->quota_bytes;

@@ -47,6 +47,8 @@ enum write_priority reserve_priority(const struct store_txn *t)
     }
     if (essential)
         return WRITE_ESSENTIAL;
+    if (thread_priority == WRITE_BULK && !has_core)
+        return WRITE_BULK;
     return bytes > LOGIN_BYTES_MAX ? WRITE_DATA : has_core ? WRITE_LOGIN : thread_priority;
 }
 
@@ -101,7 +103,8 @@ static int find_lagging_reader(const char *line, void *env_info)
 
 bool reserve_admits(struct store *s, MDB_txn *txn, const struct store_txn *first)
 {
-    const enum write_priority priority = reserve_group_priority(first);
+    const enum write_priority lowest = reserve_group_priority(first);
+    const enum write_priority priority = lowest == WRITE_BULK ? WRITE_DATA : lowest;
     uint64_t bytes = 0;
     MDB_envinfo info;
     MDB_stat st;

@@ -312,7 +312,7 @@ static int prepare(struct store_txn *t)
     if (t->nreads >= STORE_READS_MANY)
         qsort(t->reads, t->nreads, sizeof *t->reads, read_order);
     t->priority = reserve_priority(t);
-    return t->priority == WRITE_DATA && !t->replaces && is_too_large(t->s, t) ? -EFBIG : 0;
+    return t->priority <= WRITE_DATA && !t->replaces && is_too_large(t->s, t) ? -EFBIG : 0;
 }
 
 static int commit_and_wait(struct store *s, struct store_txn *t)

@@ -135,6 +135,7 @@ int blob_store(struct request *rq, struct slice content, blob_decide_fn *decide,
                        .last = (content.n - 1) / PIECE_BYTES,
                        .packed = arena_alloc(rq->arena, MIN(content.n, PIECE_BYTES))};
     int r = u.id.n && u.packed ? 0 : -ENOMEM;
+    const enum write_priority earlier = write_priority_set(WRITE_BULK);
 
     for (size_t i = 0; r == 0 && i <= u.last; i++) {
         choose_piece(&u, i);
@@ -146,6 +147,7 @@ int blob_store(struct request *rq, struct slice content, blob_decide_fn *decide,
         r = vault_internal_begin(rq->vault, rq->arena, rq)
                 ?: vault_internal_end(rq, finish(rq, &u, decide, ctx));
     }
+    write_priority_set(earlier);
     if (r < 0 && u.last) /* If this fails as well, blob_tidy removes the pieces. */
         (void)vault_internal(rq->vault, abandon, &u);
     return r;
