@@ -20,6 +20,7 @@
 #include "fleet/network/move.h"
 #include "fleet/pki/ca.h"
 #include "fleet/remote/logins.h"
+#include "fleet/rights/quotas.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/trust/challenger.h"
 #include "fleet/trust/log_copier.h"
@@ -238,6 +239,7 @@ static int narrow_rights(struct round *round, struct err *e)
     for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
         if (right->read_only)
             r = etcd_narrow(round->f, right, e);
+    r = r ?: quotas_reconcile(round->f, e);
     return r ?: worker_rights_reconcile(round->f, e);
 }
 

@@ -178,6 +178,15 @@ int etcd_status(struct fleet *f, const char *address, Etcdserverpb__StatusRespon
     return r;
 }
 
+int etcd_quotas(struct fleet *f, const char *address, Steadpb__QuotasResponse **ret, struct err *e)
+{
+    struct client *client = NULL;
+    const int r = new_client(f, address, STATUS_NS, &client, e) ?: quota_list(client, ret, e);
+
+    client_free(client);
+    return r;
+}
+
 /* protobuf-c wants strings that are not const, although it only reads them. */
 static char *pb_string(const char *s)
 {

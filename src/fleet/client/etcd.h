@@ -9,6 +9,7 @@
 #define FLEET_ETCD_H
 
 #include "etcd-client/kv.h"
+#include "etcd-client/quota.h"
 #include "fleet/core/quorum.h"
 #include "fleet/fleet.h"
 #include "wire/pb/pb.h"
@@ -36,6 +37,8 @@ Etcdserverpb__Compare etcd_is_unchanged(struct slice key, int64_t revision);
 /* Asks the member at that address for its own status, for which it needs no quorum. */
 int etcd_status(struct fleet *f, const char *address, Etcdserverpb__StatusResponse **ret,
                 struct err *e);
+/* Likewise asks for its quotas, with the results of quota_list. */
+int etcd_quotas(struct fleet *f, const char *address, Steadpb__QuotasResponse **ret, struct err *e);
 
 /* Whether the etcd at that address is a second cluster, as release 0.3 founds one on a server that
  * has lost its data. It needs no quorum. Returns 1, 0, or a failure within ten seconds. */

@@ -85,6 +85,8 @@ static void add_etcd(struct arena *a, const struct etcd_facts *facts, struct jso
     json_set_cstr(etcd, "size", json_i64(a, facts->size));
     json_set_cstr(etcd, "quota", json_i64(a, facts->quota));
     json_set_cstr(etcd, "alarms", copy_array(a, facts->alarms));
+    if (facts->full_quotas && facts->full_quotas->n)
+        json_set_cstr(etcd, "full_quotas", copy_array(a, facts->full_quotas));
     if (!facts->leader)
         add_problem(a, report, "etcd has no leader");
     json_each (alarm, facts->alarms)

@@ -59,6 +59,8 @@ struct etcd_facts {
     bool learner;
     int64_t applied_index, size, quota;
     const struct json *alarms; /* An array of strings. */
+    const struct json
+        *full_quotas; /* Likewise: the kind and name of those that are over 80% used. */
 };
 
 enum vault_mode { VAULT_DOWN, VAULT_IS_SEALED, VAULT_WAITING, VAULT_STANDBY, VAULT_ACTIVE };

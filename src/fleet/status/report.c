@@ -94,21 +94,29 @@ static void observe_certificates(struct fleet *f, struct facts *facts)
 static struct etcd_facts observe_etcd(struct fleet *f)
 {
     cleanup_response Etcdserverpb__StatusResponse *status = NULL;
-    struct json *alarms = json_arr(&f->a);
+    cleanup_response Steadpb__QuotasResponse *quotas = NULL;
+    struct json *alarms = json_arr(&f->a), *full = json_arr(&f->a);
     struct err e = {0};
 
-    if (etcd_status(f, LOOPBACK, &status, &e) < 0)
+    const int r = etcd_status(f, LOOPBACK, &status, &e) ?: etcd_quotas(f, LOOPBACK, &quotas, &e);
+    if (!status || fleet_is_transient(r))
         return (struct etcd_facts){text_fmt(&f->a, "%s", e.msg)};
     for (size_t i = 0; i < status->n_errors; i++)
         if (strcmp(status->errors[i], err_text(ERR_NO_LEADER)) != 0)
             json_add(alarms, json_fmt(&f->a, "%s", status->errors[i]));
+    for (size_t i = 0; quotas && i < quotas->n_quotas; i++) {
+        const Steadpb__Quota *q = quotas->quotas[i];
+        if (q->used_bytes > q->limit_bytes / 5 * 4)
+            json_add(full, json_fmt(&f->a, "%s %.*s", q->kind, SLICE_ARG(pb_slice(q->name))));
+    }
     return (struct etcd_facts){.id = status->header ? status->header->member_id : 0,
                                .leader = status->leader,
                                .learner = status->islearner,
                                .applied_index = (int64_t)status->raftappliedindex,
                                .size = status_without_overhead(&status->base, status->dbsize),
                                .quota = status->dbsizequota,
-                               .alarms = alarms};
+                               .alarms = alarms,
+                               .full_quotas = full};
 }
 
 /* The agent may not enter etcd's directories, so it takes the nearest one that it can look up. */

@@ -39,6 +39,7 @@ static void judge_etcd(struct judge *j)
 {
     struct json *etcd = add_member(j->status, "etcd", json_obj(j->a));
     struct json *alarms = add_member(etcd, "alarms", json_arr(j->a));
+    const struct json *full_quotas = NULL;
     int64_t voters = 0, up = 0, size = 0, quota = 0;
 
     for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
@@ -59,6 +60,7 @@ static void judge_etcd(struct judge *j)
             size = number(own, "size");
             quota = number(own, "quota");
         }
+        full_quotas = full_quotas ?: json_get(own, "full_quotas");
         /* Every member knows the alarms of all. */
         if (!alarms->n)
             json_each (alarm, json_get(own, "alarms"))
@@ -73,6 +75,12 @@ static void judge_etcd(struct judge *j)
     if (voters == 2 && up == 2)
         judge_add(j, j->notes, NULL, "etcd has two voters, and stops if either fails",
                   "Join another server.");
+    json_each (name, full_quotas)
+        judge_add(
+            j, j->problems, NULL,
+            text_fmt(j->a, "etcd's quota '%s' is over 80%% used", status_clean(j->a, name->text)),
+            "See 'stead etcdctl top'. Delete keys and compact, or raise it with 'stead etcdctl "
+            "quota set'.");
     if (quota && size > quota / 5 * 4 && !alarms->n)
         judge_add(j, j->problems, NULL, "etcd uses over 80% of its quota",
                   "Compact and defragment it, as in docs/guides/troubleshooting.md, \"When etcd is "
