@@ -35,7 +35,7 @@ def probe(api, token):
 
 
 def measure(binary, method, fields, connections, calls):
-    with Server(binary, args=["--bcrypt-cost=4"]) as server, tempfile.NamedTemporaryFile(buffering=0) as file:
+    with Server(binary, args=["--bcrypt-cost=4", "--quota-backend-bytes=8000000000"]) as server, tempfile.NamedTemporaryFile(buffering=0) as file:
         api = server.start().api
         for first in range(0, 1000, 100):
             api.Txn(success=[op_put(b"bench/list/%d" % i) for i in range(first, first + 100)])
@@ -47,7 +47,7 @@ def measure(binary, method, fields, connections, calls):
         with subprocess.Popen(["h2load", "-D60", f"-c{connections}", f"-m{calls}", "-d", file.name, "-Hcontent-type: application/grpc",
                                f"-Htoken: {log_in(api)}", server.url + path], stdout=subprocess.DEVNULL) as flood:
             try:
-                time.sleep(0.5)
+                time.sleep(2)
                 took, refused = probe(api, root)
             finally:
                 flood.kill()

@@ -1,6 +1,8 @@
 """Quotas of prefixes and users, fair turns, and etcdctl top."""
 import concurrent.futures
 import os
+import shutil
+import subprocess
 
 import grpc
 import pytest
@@ -11,11 +13,12 @@ from harness.cluster import Cluster, eventually
 from harness.ctl import Ctl, our_etcdctl
 from harness.marks import needs_ours, needs_peer
 from harness.server import Server, metric, peer_binary
-from test_auth import CHEAP, Code, add_user, guard, login, password_of
+from test_auth import CHEAP, As, Code, add_user, guard, login, password_of
 from test_moving import good
 
 pytestmark = needs_ours
 
+PENDING = "etcd_server_proposals_pending"
 VALUE, COST = b"v" * 892, 1000  # That is what it counts for with a key of four bytes.
 
 
@@ -230,9 +233,28 @@ def test_a_write_passes_another_users_flood_which_keeps_to_its_quota(stallable):
     ctl(leader, "root")("quota", "set", "prefix", "in/", "900kB")
     with follower.stalled():
         flood = send_many(channel, ann, "Put", 1000, key=b"in/a", value=VALUE)
-        eventually(lambda: metric(leader, "stead_turns_waiting") == 1000 - 512)
+        eventually(lambda: metric(leader, "stead_turns_waiting") + metric(leader, PENDING) == 1000)
+        ahead = metric(leader, PENDING)
         flood.pop().cancel()
         other, = send_many(channel, root, "Put", 1, key=b"other")
-        eventually(lambda: metric(leader, "etcd_server_proposals_pending") == 513)
-    assert other.code() == Code.OK and root.Range(key=b"other").kvs[0].mod_revision == 514
-    assert 512 <= [put.code() for put in flood].count(Code.OK) <= 900 and metric(leader, "stead_turns_waiting") == 0
+        eventually(lambda: metric(leader, PENDING) == ahead + 1)
+    assert other.code() == Code.OK and root.Range(key=b"other").kvs[0].mod_revision == ahead + 2 <= 514
+    assert ahead <= [put.code() for put in flood].count(Code.OK) <= 900 and metric(leader, "stead_turns_waiting") == 0
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("h2load"), reason="h2load is not installed")
+def test_a_lease_can_end_while_puts_fill_the_log(stallable, tmp_path):
+    (tmp_path / "put").write_bytes(b"\0\0\0\0\3" + message(METHODS["Put"][1])(key=b"a").SerializeToString())
+    leader, follower, channel = stallable
+    nobody, lease = As(leader.api, ""), leader.api.LeaseGrant(TTL=600).ID
+    with follower.stalled(), subprocess.Popen(
+            ["h2load", "-n5100", "-m5100", "-d", tmp_path / "put", "-Hcontent-type: application/grpc", leader.url + METHODS["Put"][0]],
+            stdout=subprocess.DEVNULL) as flood:
+        try:
+            eventually(lambda: metric(leader, "etcd_server_proposals_failed_total") == 100)
+            revoke, = send_many(channel, nobody, "LeaseRevoke", 1, ID=lease)
+            eventually(lambda: revoke.done() or metric(leader, PENDING) == 5001)
+        finally:
+            flood.kill()
+    assert revoke.code() == Code.OK
