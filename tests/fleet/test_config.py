@@ -64,13 +64,13 @@ def test_a_lone_server_survives_a_setting_that_breaks_its_etcd(site):
 def test_the_advice_for_a_full_etcd_raises_a_stored_quota(site):
     a = site.a
     a.sh(f"stead config set --role server {QUOTA} 16777216")
-    assert "space exceeded" in refusal(a, "for i in {1..40}; do head -c 750000 /dev/urandom | base64 | stead etcdctl put /big/$i; done")
+    assert "space exceeded" in refusal(a, "for i in {1..40}; do head -c 750000 /dev/urandom | base64 | stead etcdctl put /stead/big/$i; done")
     advice = refusal(a, f"stead config set {QUOTA} 4000000000")
     key, file = re.search(r"line that begins with (\S+) in (\S+),", advice).groups()
     a.sh(f"sed -i 's/^{key}.*/{key} 4000000000/' {file}")
     a.sh("\n".join(re.findall(r"[Tt]ype '(.*?)'", advice)).replace("BYTES", "4000000000"))
     assert '"quota":4000000000' in a.until("stead status --json")
-    a.sh("stead etcdctl del --prefix /big/")
+    a.sh("stead etcdctl del --prefix /stead/big/")
 
 
 def test_vault_is_unsealed_again_and_vulcand_gets_its_flag(site):

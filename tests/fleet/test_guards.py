@@ -178,8 +178,8 @@ def test_members_of_the_state_that_this_release_does_not_know_are_kept(site):
     assert {"stage": "member", "later": [1]}.items() <= json.loads(state.read_text()).items()
 
 
-def test_a_worker_that_has_filled_etcd_loses_its_users(site):
+def test_a_worker_loses_its_users_although_etcd_is_full(site):
     site.a.sh("echo 'quota-backend-bytes: 1000000' >> /etc/stead/etcd.yaml; systemctl restart stead-etcd; stead ready --wait 4m")
-    site.w.until("printf %0500000d 0 | stead etcdctl put /skydns/local/$RANDOM 2>&1 | grep 'space exceeded'")
+    site.a.until("printf %0500000d 0 | stead etcdctl put /stead/big/$RANDOM 2>&1 | grep 'space exceeded'")
     assert "etcd is full" in refusal(site.a, "stead remove --force w")
     assert ".w." not in site.a.sh("stead etcdctl user list")
