@@ -8,6 +8,19 @@
 #define KNOWN_BYTES    128  /* of a block that is remembered: indexes, and a path spelled out */
 #define TEXT_FIRST     512  /* names and values of a usual request */
 #define WRITTEN_FIELDS 4    /* of a block whose bytes are remembered, one for each */
+#define STATIC_ENTRIES 61   /* RFC 7541, appendix A */
+/* The fields of a block up to these sizes are kept for the next one. A gRPC call with a JWT fits.
+ */
+#define ORIGINS_MAX     16
+#define REUSED_TEXT_MAX 4096
+
+/* Where a field came from. Each call with a deadline adds an entry to the table, so the next block
+ * names the same entries by other indexes. Such fields are neither decoded nor checked again. */
+struct origin {
+    uint64_t entry; /* See entry_named. */
+    uint32_t text_at;
+    bool reused;
+};
 
 /* Constant fields that all stand in the table. */
 struct written {
@@ -27,6 +40,10 @@ struct hpack {
     size_t text_n, text_cap;
     uint8_t known[KNOWN_BYTES]; /* the bytes that mean this block */
     size_t known_n;
+    struct origin origins[ORIGINS_MAX];
+    size_t reusable; /* So many origins describe the block before the one that is read. */
+    uint64_t added;  /* Entries that went into the table, as far as blocks were tracked. */
+    bool tracked;    /* The first byte of each of this block's fields is known. */
 
     nghttp2_hd_deflater *deflater;
     uint8_t *out;
@@ -117,9 +134,13 @@ static void judge_fields(struct hpack *k)
         f.name.p = p;
         f.value.p = p + f.name.n;
         p += f.name.n + f.value.n;
-        if (http2_fields_take(&b->rules, f.name, f.value))
+        if (i < k->reusable && k->origins[i].reused
+                ? http2_fields_take_valid(&b->rules, f.name, f.value)
+                : http2_fields_take(&b->rules, f.name, f.value))
             b->fields[kept++] = f;
     }
+    const bool small = kept <= ORIGINS_MAX && k->text_cap <= REUSED_TEXT_MAX && !b->too_large;
+    k->reusable = k->tracked && small && kept == b->n ? kept : 0;
     b->n = kept;
 }
 
@@ -127,6 +148,47 @@ static void judge_fields(struct hpack *k)
 static bool changes_table(uint8_t first)
 {
     return first >= 0x20 && first < 0x80;
+}
+
+static bool is_new_size(uint8_t first)
+{
+    return first >= 0x20 && first < 0x40;
+}
+
+/* For an index of one byte (6.1), returns a number that its entry keeps while others are added.
+ * Returns 0 for any other field, and for an index beyond the table. */
+static uint64_t entry_named(const struct hpack *k, uint8_t first)
+{
+    const size_t index = first & 0x7f;
+
+    if (first < 0x80 || first == 0xff)
+        return 0;
+    if (index <= STATIC_ENTRIES)
+        return index;
+    if (index > nghttp2_hd_inflate_get_num_table_entries(k->inflater))
+        return 0;
+    return UINT8_MAX + k->added - index; /* This is above all static ones. */
+}
+
+/* Notes the origin of the field that begins with this byte. Returns true if the last block left
+ * the same field in the same place, which is then taken as it is. */
+static bool reuse_field(struct hpack *k, uint8_t first)
+{
+    struct hpack_block *b = &k->block;
+
+    if (b->n >= ORIGINS_MAX || b->too_large)
+        return false;
+    struct origin *o = &k->origins[b->n];
+    const uint64_t entry = entry_named(k, first);
+    o->reused = b->n < k->reusable && entry && entry == o->entry && k->text_n == o->text_at;
+    o->entry = entry;
+    o->text_at = (uint32_t)k->text_n;
+    k->added += changes_table(first);
+    if (o->reused) {
+        const struct http_header *f = &b->fields[b->n++];
+        k->text_n += f->name.n + f->value.n;
+    }
+    return o->reused;
 }
 
 /* 1: the piece, if it was a whole block, has left the table as it was. */
@@ -137,6 +199,11 @@ static int inflate(struct hpack *k, struct slice in, bool last)
     for (;;) {
         nghttp2_nv nv;
         int flags = 0;
+        while (k->tracked && in.n && reuse_field(k, in.p[0]))
+            in = slice_skip(in, 1);
+        /* A new size must come first (4.2), but the inflater has not seen the reused fields. */
+        if (k->tracked && in.n && is_new_size(in.p[0]))
+            return ERR_MALFORMED;
         same &= !in.n || !changes_table(in.p[0]);
         ssize_t n = nghttp2_hd_inflate_hd2(k->inflater, &nv, &flags, in.p, in.n, last);
         if (n < 0)
@@ -160,6 +227,9 @@ int hpack_read(struct hpack *k, struct slice piece, bool last, const struct hpac
         k->known_n = k->text_n = k->block.n = 0;
         k->block.too_large = false;
     }
+    k->tracked = whole && !k->secret && piece.n && !is_new_size(piece.p[0]);
+    if (!k->tracked)
+        k->reusable = 0;
     k->midway = !last;
     int same = inflate(k, piece, last);
     if (same < 0 || !last)
@@ -175,7 +245,7 @@ int hpack_read(struct hpack *k, struct slice piece, bool last, const struct hpac
 
 void hpack_read_done(struct hpack *k)
 {
-    if (k->known_n)
+    if (k->known_n || k->reusable)
         return;
     mem_give(take_ptr(&k->text), k->mem.mem_user_data);
     k->text_cap = 0;

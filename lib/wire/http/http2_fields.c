@@ -85,11 +85,9 @@ static bool take(struct http2_fields *f, enum rule rule, struct slice v)
     return true;
 }
 
-bool http2_fields_take(struct http2_fields *f, struct slice name, struct slice value)
+static bool take_field(struct http2_fields *f, struct slice name, struct slice value, bool good)
 {
     bool pseudo = name.n && name.p[0] == ':';
-    bool good = nghttp2_check_header_name(name.p, name.n) &&
-                nghttp2_check_header_value_rfc9113(value.p, value.n);
 
     if (pseudo ? !good || f->no_pseudo : !good && has_capitals(name))
         f->malformed = true;
@@ -98,6 +96,18 @@ bool http2_fields_take(struct http2_fields *f, struct slice name, struct slice v
         return false;
     f->malformed = !take(f, rule_for(name), value);
     return !f->malformed;
+}
+
+bool http2_fields_take(struct http2_fields *f, struct slice name, struct slice value)
+{
+    return take_field(f, name, value,
+                      nghttp2_check_header_name(name.p, name.n) &&
+                          nghttp2_check_header_value_rfc9113(value.p, value.n));
+}
+
+bool http2_fields_take_valid(struct http2_fields *f, struct slice name, struct slice value)
+{
+    return take_field(f, name, value, true);
 }
 
 bool http2_fields_request(const struct http2_fields *f)

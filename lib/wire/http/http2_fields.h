@@ -29,6 +29,8 @@ static inline struct http2_fields http2_fields_begin(void)
 /* Takes the next field. Whether it is one to hand on: single fields with odd bytes are left out, as
  * clients do send them, and the rest stays good. */
 bool http2_fields_take(struct http2_fields *f, struct slice name, struct slice value);
+/* The same for a field that was taken in another block, so that its characters need no check. */
+bool http2_fields_take_valid(struct http2_fields *f, struct slice name, struct slice value);
 /* After the last field: whether nothing is wrong and nothing missing for a block of this kind. */
 bool http2_fields_request(const struct http2_fields *f);
 bool http2_fields_answer(const struct http2_fields *f);

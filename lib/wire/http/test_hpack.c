@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "base/buf.h"
 #include "base/rng.h"
 #include "wire/http/hpack.h"
 
@@ -72,11 +73,79 @@ static void constant_fields_stay_right_among_others(void **state)
     hpack_free(to);
 }
 
+/* Blocks of a few fields, whose indexes often name the entries that the last block's did. */
+static void random_block(struct rng *rng, struct buf *out)
+{
+    static const struct slice odd[] = {
+        SLICE_LIT("\x40\x01K\x01x"), SLICE_LIT("\x7e\x01\n"), SLICE_LIT("\x00\x01k\x00"),
+        SLICE_LIT("\x3f\x70"),       SLICE_LIT("\x3f\x40"),   SLICE_LIT("\x83"),
+        SLICE_LIT("\x80"),           SLICE_LIT("\xff\x00"),   SLICE_LIT("\x40\x05")};
+
+    buf_clear(out);
+    for (uint64_t n = rng_below(rng, 20) ? rng_below(rng, 5) : 14 + rng_below(rng, 5); n; n--) {
+        const uint64_t kind = rng_below(rng, 100);
+        const int letter = 'a' + (int)rng_below(rng, 26), length = 1 + (int)rng_below(rng, 2);
+        if (kind < 3)
+            buf_append_slice(out, odd[rng_below(rng, ARRAY_LEN(odd))]);
+        else if (kind < 25)
+            buf_printf(out, "\x40\x01%c%c%.*s", letter, length, length, "xy");
+        else
+            buf_printf(out, "%c", 0xbd + (int)rng_below(rng, 4));
+    }
+}
+
+/* Returns false if both refuse the block. */
+static bool read_alike(struct hpack *const k[2], struct slice in, size_t first_piece)
+{
+    const struct hpack_block *b[2];
+    int r[2];
+
+    for (int i = 0; i < 2; i++) {
+        r[i] = first_piece ? hpack_read(k[i], slice_of(in.p, first_piece), false, &b[i]) : 0;
+        r[i] = r[i] ?: hpack_read(k[i], slice_skip(in, first_piece), true, &b[i]);
+    }
+    assert_int_equal(r[0], r[1]);
+    if (r[0] < 0)
+        return false;
+    assert_int_equal(b[0]->n, b[1]->n);
+    assert_int_equal(b[0]->rules.malformed, b[1]->rules.malformed);
+    assert_int_equal(b[0]->rules.seen, b[1]->rules.seen);
+    for (size_t i = 0; i < b[0]->n; i++) {
+        assert_true(slice_eq(b[0]->fields[i].name, b[1]->fields[i].name));
+        assert_true(slice_eq(b[0]->fields[i].value, b[1]->fields[i].value));
+    }
+    hpack_read_done(k[0]);
+    hpack_read_done(k[1]);
+    return true;
+}
+
+/* A reader whose pool wipes remembers nothing, and leaves every field to nghttp2. */
+static void remembered_fields_are_those_that_decoding_gives(void **state)
+{
+    struct mempool *wiping = mempool_new(0, true);
+    cleanup_buf struct buf in = {.max = 1024};
+    struct rng rng;
+
+    rng_seed(&rng, 1);
+    assert_int_equal(buf_reserve(&in, 1), 0);
+    for (int i = 0; i < 10000; i++) {
+        struct hpack *const k[] = {hpack_new(NULL), hpack_new(wiping)};
+        assert_true(read_alike(k, SLICE_LIT("\x40\x01k\x01x\x7e\x01y\x7e\x01z"), 0));
+        do
+            random_block(&rng, &in);
+        while (read_alike(k, buf_slice(&in), rng_below(&rng, 20) ? 0 : in.n / 2));
+        hpack_free(k[0]);
+        hpack_free(k[1]);
+    }
+    mempool_free(wiping);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_same_bytes_mean_what_the_table_says_now),
         cmocka_unit_test(constant_fields_stay_right_among_others),
+        cmocka_unit_test(remembered_fields_are_those_that_decoding_gives),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
