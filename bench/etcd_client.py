@@ -64,6 +64,15 @@ def listen_with_tls(cluster: Any) -> list[str]:
     return [add_tls_address(member) for member in cluster.members]
 
 
+def add_http_port(member: Any) -> None:
+    """Upstream recommends this for production. Otherwise it serves gRPC with TLS through Go's HTTP server, at about twice the cost."""
+    member.args += ["--listen-client-http-urls", f"http://{member.host}:{free_ports(1)[0]}"]
+
+
+def add_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--shared-port", action="store_true", help="in the part client, serve HTTP and gRPC on one port, as by default")
+
+
 def passed_bytes(pid: int) -> int:
     """What a process has handed to write() and its relatives so far, for files and sockets."""
     return int(re.findall(r"^wchar: (\d+)", pathlib.Path(f"/proc/{pid}/io").read_text(), re.M)[0])
@@ -86,10 +95,12 @@ def run(client: Any, members: Sequence[Any], command: str, clients: int, calls: 
     return calls / float(seconds), (sum(cpu_seconds(m.pid) for m in members) - before) / calls * 1e6
 
 
-def measure_member(binary: str) -> dict[str, float]:
+def measure_member(binary: str, args: argparse.Namespace) -> dict[str, float]:
     figures = {}
     with Server(binary=binary, args=["--auto-tls"]) as server:
         target = add_tls_address(server)
+        if not args.shared_port:
+            add_http_port(server)
         grow(server.start(), 0, SMALL_KEYS, "--batch", BATCH, "--value-bytes", 8)
         with connected(target) as client:
             written, passed = device_bytes(server.data_dir), passed_bytes(server.pid)
@@ -108,6 +119,9 @@ def measure_cluster(binary: str, args: argparse.Namespace, folder: str) -> dict[
     figures = {}
     with Cluster(binaries=[binary] * 3, args=TLS) as cluster:
         targets = listen_with_tls(cluster)
+        if not args.shared_port:
+            for member in cluster.members:
+                add_http_port(member)
         leader = cluster.start().wait_leader()
         with connected(targets[cluster.members.index(leader)]) as client:
             figures["go_one"], _ = run(client, cluster.members, "put", 1, SEQUENTIAL_PUTS, 0)
