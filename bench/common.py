@@ -1,4 +1,6 @@
 """What the benchmarks share: load, memory, CPU time, and how figures are written."""
+import concurrent.futures
+import contextlib
 import datetime
 import math
 import os
@@ -8,8 +10,9 @@ import re
 import statistics
 import subprocess
 import sys
+import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
@@ -39,6 +42,31 @@ def newest_peer() -> str:
     if not found:
         raise SystemExit("no etcd of upstream here: ./dev setup test fetches Debian's")
     return str(max(found, key=version_of))
+
+
+def expect(what: str, found: object, wanted: object) -> None:
+    if found != wanted:
+        raise SystemExit(f"{what}: {found}, expected {wanted}")
+
+
+@contextlib.contextmanager
+def meanwhile(server: Any, *jobs: Callable[[Any], object]) -> Iterator[None]:
+    """Each job(api) again and again, with a thread and a connection of its own."""
+    from harness.api import Api  # type: ignore
+    over = threading.Event()
+
+    def repeat(job: Callable[[Any], object]) -> None:
+        with Api(server.target) as api:
+            while not over.is_set():
+                job(api)
+    with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
+        running = [pool.submit(repeat, job) for job in jobs]
+        try:
+            yield
+        finally:
+            over.set()
+        for r in running:
+            r.result()
 
 
 def payload(folder: str | pathlib.Path, name: str, request: Any) -> pathlib.Path:

@@ -5,6 +5,7 @@ The kernel throttles reads and writes apart, so each direction gets the volume's
 With version 1 of cgroups, it throttles only the writes that the member syncs or starts itself.
 The backup and the new member write to the same real disk, outside the first member's limits.
 """
+import argparse
 import contextlib
 import os
 import pathlib
@@ -13,17 +14,19 @@ import re
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable, Iterator
+from typing import Any
 
-from common import BUILD, number, program, say
-from etcd_large import expect, meanwhile
-from harness.cluster import Member
-from harness.server import READY, SCRATCH
-from harness.wait import until
+from common import BUILD, expect, meanwhile, number, program, say
+from harness.cluster import Member  # type: ignore
+from harness.server import READY, SCRATCH  # type: ignore
+from harness.wait import until  # type: ignore
 
 MEMORY_BYTES, IOPS, BYTES_PER_S = 256 << 20, 3000, 125_000_000
 PAIR_BYTES, NAMESPACE_KEYS = 3957, 500  # as bench_pods writes them
 PODS = dict(key=b"/registry/pods/", range_end=b"/registry/pods0")
 HOT_KEYS, RATE = 1000, 200
+FILL_KEYS = 250_000  # A compaction reads all that is new, so one follows while these are still cached.
 LISTERS = 4
 OLD_VERSIONS = 20_000
 ROW_S = 15
@@ -33,13 +36,13 @@ PATIENCE_S = 3600
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 
 
-def add_options(parser):
+def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--cold-gb", type=float, default=16, help="of keys and values in the part cold")
     parser.add_argument("--cold-dir", help="keep that part's data here, and use it again if it is there")
     parser.add_argument("--cold-rows", nargs="+", choices=["start", *ROWS], default=["start", *ROWS])
 
 
-def disk_of(path):
+def disk_of(path: pathlib.Path) -> str:
     device = os.stat(path).st_dev
     node = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}").resolve()
     if not node.exists():
@@ -50,7 +53,7 @@ def disk_of(path):
 class Limits(contextlib.ExitStack):
     """The cgroups of one member."""
 
-    def __init__(self, member):
+    def __init__(self, member: Member) -> None:
         super().__init__()
         name, disk = f"stead-bench-{os.getpid()}-{member.name}", disk_of(member.dir)
         self.v2 = (CGROUPS / "cgroup.controllers").exists()
@@ -74,17 +77,17 @@ class Limits(contextlib.ExitStack):
         member.prefix = ("sh", "-ec", 'echo $$ >"$0/cgroup.procs"; echo $$ >"$1/cgroup.procs"; shift; exec "$@"', self.memory, self.io)
         self.callback(setattr, member, "prefix", ())
 
-    def disk_use(self):
+    def disk_use(self) -> list[int]:
         """Operations and bytes so far, of reads and writes together."""
         places = ([("io.stat", "[rw]ios="), ("io.stat", "[rw]bytes=")] if self.v2 else
                   [(f"blkio.throttle.io_{what}", "(?:Read|Write) ") for what in ("serviced", "service_bytes")])
         return [sum(map(int, re.findall(label + r"(\d+)", (self.io / file).read_text()))) for file, label in places]
 
-    def oom_kills(self):
+    def oom_kills(self) -> int:
         return int(re.findall(r"oom_kill (\d+)", (self.memory / ("memory.events" if self.v2 else "memory.oom_control")).read_text())[0])
 
 
-def drop_cache(directory):
+def drop_cache(directory: pathlib.Path) -> None:
     for path in filter(pathlib.Path.is_file, directory.rglob("*")):
         with open(path, "rb") as f:
             os.fdatasync(f)
@@ -92,7 +95,7 @@ def drop_cache(directory):
 
 
 @contextlib.contextmanager
-def running(member, **env):
+def running(member: Member, **env: str) -> Iterator[None]:
     member.env = env
     member.spawn()
     try:
@@ -104,7 +107,7 @@ def running(member, **env):
 
 
 @contextlib.contextmanager
-def confined(member):
+def confined(member: Member) -> Iterator[Limits]:
     """Runs the member within its limits, from a cold cache."""
     drop_cache(member.data_dir)
     with Limits(member) as limits:
@@ -117,12 +120,12 @@ def confined(member):
 
 
 @contextlib.contextmanager
-def hot_load(member, keys):
+def hot_load(member: Member, keys: int) -> Iterator[list[float]]:
     """Afterwards the list has the 99th percentile and the longest time in ms, of puts and then of reads."""
-    figures = []
+    figures: list[float] = []
     command = [BUILD / "bench/bench_pods", "--target", member.target, "--keys", keys, "--hot", HOT_KEYS, "--rate", RATE]
     with subprocess.Popen(list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
-        expect("bench_pods", load.stdout.readline(), "ready\n")
+        expect("bench_pods", load.stdout and load.stdout.readline(), "ready\n")
         yield figures
         for line in load.communicate("")[0].splitlines():
             p99, longest, failed = map(float, line.split())
@@ -130,11 +133,11 @@ def hot_load(member, keys):
             figures += p99, longest
 
 
-def count(member):
-    return member.api.Range(**PODS, count_only=True, serializable=True, timeout=PATIENCE_S).count
+def count(member: Member) -> int:
+    return int(member.api.Range(**PODS, count_only=True, serializable=True, timeout=PATIENCE_S).count)
 
 
-def prepare(member, keys):
+def prepare(member: Member, keys: int) -> None:
     """Without limits: fills the store if it is new, and undoes what an earlier run has left."""
     size = member.dir / "keys"
     if not size.exists():
@@ -147,14 +150,15 @@ def prepare(member, keys):
                 member.api.MemberRemove(ID=m.ID)
             else:
                 member.api.MemberUpdate(ID=m.ID, peerURLs=[member.peer_url])
-        if missing := keys - count(member):
-            say(f"cold: writing {missing:,} keys")
-            program("pods", "--target", member.target, "--keys", keys, "--first", keys - missing, "--write", missing)
+        while missing := keys - count(member):
+            say(f"cold: {missing:,} keys to write")
+            program("pods", "--target", member.target, "--keys", keys, "--first", keys - missing, "--write", min(missing, FILL_KEYS))
+            compact(member, keys)
         expect(f"keys in {member.data_dir}", count(member), keys)
         compact(member, keys)
 
 
-def scatter(member, keys):
+def scatter(member: Member, keys: int) -> None:
     """Without limits: overwrites keys whose old versions lie all over the file."""
     with running(member):
         member.wait_ready(PATIENCE_S)
@@ -165,28 +169,28 @@ def scatter(member, keys):
 # ---- what goes on beside the hot keys' load --------------------------------------------------------
 
 
-def alone(member, keys):
+def alone(member: Member, keys: int) -> None:
     time.sleep(ROW_S)
 
 
-def lists(member, keys):
-    def one(api):
+def lists(member: Member, keys: int) -> None:
+    def one(api: Any) -> None:
         namespace = b"/registry/pods/namespace-%06d" % random.randrange(keys // NAMESPACE_KEYS)
         expect("pods", len(api.Range(key=namespace + b"/", range_end=namespace + b"0", timeout=PATIENCE_S).kvs), NAMESPACE_KEYS)
     with meanwhile(member, *[one] * LISTERS):
         time.sleep(ROW_S)
 
 
-def compact(member, keys):
+def compact(member: Member, keys: int) -> None:
     member.api.Compact(revision=member.api.Put(key=b"compacted").header.revision, physical=True, timeout=PATIENCE_S)
 
 
-def backup(member, keys):
+def backup(member: Member, keys: int) -> None:
     subprocess.run([os.environ["OUR_ETCDCTL"], f"--endpoints={member.url}", "snapshot", "save", f"{member.scratch}/backup"],
                    check=True, stdout=subprocess.DEVNULL)
 
 
-def join(member, keys):
+def join(member: Member, keys: int) -> None:
     new = Member(name="new", binary=member.binary, args=member.args, directory=member.scratch)
     new.state, new.cluster = "existing", f"{member.cluster},new={new.peer_url}"
     new.log_path = member.dir / "new.log"
@@ -207,16 +211,17 @@ ROWS = {"alone": ("nothing else", alone),
         "join": ("a new learner's snapshot, with the same limits", join)}
 
 
-def loop_faults(member):
+def loop_faults(member: Member) -> int:
     return int(pathlib.Path(f"/proc/{member.pid}/task/{member.pid}/stat").read_text().rpartition(")")[2].split()[9])
 
 
 @contextlib.contextmanager
-def bare_syncs(member):
+def bare_syncs(member: Member) -> Iterator[list[float]]:
     """Afterwards the list has the 99th percentile of a put's sync outside the limits, in ms: the real disk's share."""
-    ms, waits = [], []
+    ms: list[float] = []
+    waits: list[int] = []
     with open(f"{member.scratch}/syncs", "wb", buffering=0) as f:
-        def sync(api):
+        def sync(api: Any) -> None:
             began = time.monotonic()
             os.pwrite(f.fileno(), bytes(4096), 0)
             os.fdatasync(f)
@@ -228,11 +233,11 @@ def bare_syncs(member):
     ms.append(sorted(waits)[len(waits) * 99 // 100])
 
 
-def row(member, keys, text, work):
+def row(member: Member, keys: int, text: str, work: Callable[[Member, int], None]) -> str:
     if work is compact:
         scatter(member, keys)
     with tempfile.TemporaryDirectory(dir=member.dir) as member.scratch, confined(member) as limits:
-        def counters():
+        def counters() -> tuple[float, ...]:
             return time.monotonic(), loop_faults(member), member.api.Status().raftTerm, *limits.disk_use()
 
         member.wait_ready(PATIENCE_S)
@@ -246,13 +251,13 @@ def row(member, keys, text, work):
     return f"| {' | '.join(cells)} |"
 
 
-def first_read(member):
+def first_read(member: Member) -> str:
     member.wait_ready(PATIENCE_S)
     expect("pods", len(member.api.Range(**PODS, limit=1, timeout=PATIENCE_S).kvs), 1)
     return number(time.monotonic() - member.spawned, "s")
 
 
-def starts(member, keys):
+def starts(member: Member, keys: int) -> str:
     with confined(member):
         after_stop = first_read(member)
         with hot_load(member, keys):
@@ -262,10 +267,11 @@ def starts(member, keys):
         return f"From the start to the first answered read: {after_stop} after SIGTERM, {first_read(member)} after SIGKILL under that load."
 
 
-def cold(binary, args):
+def cold(binary: str, args: argparse.Namespace) -> list[str]:
     """Measures once, and returns lines of Markdown."""
     keys = int(args.cold_gb * 1e9 / PAIR_BYTES)
-    with contextlib.nullcontext(args.cold_dir) if args.cold_dir else tempfile.TemporaryDirectory(dir=SCRATCH) as folder:
+    with tempfile.TemporaryDirectory(dir=SCRATCH) as temporary:
+        folder = args.cold_dir or temporary
         os.makedirs(folder, exist_ok=True)
         member = Member(name="cold", binary=binary, directory=os.path.abspath(folder),
                         args=[f"--quota-backend-bytes={int((2 * args.cold_gb + 2) * 1e9)}"])

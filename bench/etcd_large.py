@@ -1,17 +1,15 @@
 """The parts of bench-etcd about large stores: how cost grows (scale), and who waits for whom (busy, lists, compact)."""
-import concurrent.futures
 import contextlib
 import itertools
 import pathlib
 import re
 import subprocess
-import threading
 import time
 
 import grpc
 
-from common import BUILD, cpu_seconds, h2load, memory, number, payload, program, say
-from harness.api import Api, message, op_put
+from common import BUILD, cpu_seconds, expect, h2load, meanwhile, memory, number, payload, program, say
+from harness.api import message, op_put
 from harness.cluster import Cluster
 from harness.server import Server, metric
 
@@ -35,33 +33,9 @@ def fill(server, keys, value_bytes=256, lease=0):
     program("fill", "--target", server.target, "--keys", keys, "--value-bytes", value_bytes, "--lease", lease)
 
 
-def expect(what, found, wanted):
-    if found != wanted:
-        raise SystemExit(f"{what}: {found}, expected {wanted}")
-
-
 def put_all(api, keys):
     for at in range(0, len(keys), 100):
         api.Txn(success=[op_put(k) for k in keys[at:at + 100]], timeout=PATIENCE_S)
-
-
-@contextlib.contextmanager
-def meanwhile(server, *jobs):
-    """Each job(api) again and again, with a thread and a connection of its own."""
-    over = threading.Event()
-
-    def repeat(job):
-        with Api(server.target) as api:
-            while not over.is_set():
-                job(api)
-    with concurrent.futures.ThreadPoolExecutor(len(jobs)) as pool:
-        running = [pool.submit(repeat, job) for job in jobs]
-        try:
-            yield
-        finally:
-            over.set()
-        for r in running:
-            r.result()
 
 
 @contextlib.contextmanager

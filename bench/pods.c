@@ -132,7 +132,7 @@ static void use_hot_keys(uint64_t hot, uint64_t rate)
     }
     series[PUT].sent = series[PUT].done = series[READ].sent = series[READ].done = 0;
     puts("ready");
-    fflush(stdout);
+    (void)fflush(stdout);
     double due_s = bench_now_s();
     for (uint64_t i = 0; i < KINDS || poll(&input, 1, 0) == 0; i++) {
         for (double left_s; (left_s = due_s - bench_now_s()) > 0;)
