@@ -14,7 +14,7 @@ lib_etcd_core = static_library('etcd_core',
 dep_etcd_core = declare_dependency(link_with: lib_etcd_core, dependencies: [dep_base, dep_wire, dep_ssl])
 
 lib_etcd_apply = static_library('etcd_apply',
-  'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
+  'apply/apply.c', 'apply/apply_cluster.c', 'apply/apply_encode.c', 'apply/apply_txn.c', 'apply/apply_weigh.c', 'apply/respond.c',
   'apply/apply_auth.c', 'apply/records.c', 'apply/rights.c', 'apply/apply_v2.c',
   'apply/admit.c', 'apply/cost.c', 'apply/entry.c', 'apply/owner.c', 'apply/quotas.c',
   include_directories: inc, dependencies: [dep_bcrypt, dep_net, dep_etcd_auth, dep_etcd_cluster, dep_etcd_core, dep_etcd_store, dep_etcd_v2])

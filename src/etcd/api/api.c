@@ -8,10 +8,13 @@ static void proposal_answer(void *ctx, int code, const ProtobufCMessage *respons
 {
     struct grpc_call *c = ctx;
     struct api_state *p = grpc_call_state(c);
+    struct buf *encoded = server_encoded_response(grpc_call_app(c), response);
 
     p->pending = NULL;
     if (code < 0)
         grpc_call_fail(c, code);
+    else if (encoded)
+        grpc_call_reply_with(c, encoded, server_answer_sent, grpc_call_app(c));
     else
         grpc_call_reply(c, response);
 }

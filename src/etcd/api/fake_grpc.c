@@ -292,6 +292,15 @@ void grpc_call_reply(struct grpc_call *c, const ProtobufCMessage *msg)
     end(c, GRPC_OK, NULL);
 }
 
+void grpc_call_reply_with(struct grpc_call *c, struct buf *framed,
+                          void (*give_back)(void *ctx, struct buf *b), void *ctx)
+{
+    const struct slice message = slice_skip(buf_slice(framed), GRPC_FRAME_HEAD);
+
+    grpc_call_send_parts(c, &message, 1);
+    end(c, GRPC_OK, NULL);
+}
+
 void grpc_call_fail(struct grpc_call *c, int code)
 {
     end(c, err_grpc(code), err_text(code));

@@ -470,3 +470,12 @@ bool server_prefetch_write(struct server *s, Steadpb__RaftRequest__RequestCase w
 void server_await_pages_cancel(struct page_wait *w)
 {
 }
+
+struct buf *server_encoded_response(struct server *s, const ProtobufCMessage *response)
+{
+    return NULL;
+}
+
+void server_answer_sent(void *server, struct buf *answer)
+{
+}

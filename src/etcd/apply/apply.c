@@ -132,9 +132,13 @@ int apply_delete_range(struct apply_ctx *x, const Etcdserverpb__DeleteRangeReque
 
     if (!out)
         return ERR_LIMIT;
-    int e = r->prev_kv ? delete_and_keep(x, r, &out->deleted, &prevs)
-                       : mvcc_delete_range(x->mvcc, pb_slice(r->key), pb_slice(r->range_end),
-                                           &out->deleted, NULL);
+    const bool gives_pairs = r->prev_kv && !x->unanswered;
+    int e = gives_pairs && x->large ? apply_encode_pairs(x, r, out) : 0;
+    if (e == 0)
+        e = gives_pairs && !x->large
+                ? delete_and_keep(x, r, &out->deleted, &prevs)
+                : mvcc_delete_range(x->mvcc, pb_slice(r->key), pb_slice(r->range_end),
+                                    &out->deleted, NULL);
     if (e == 0 && out->deleted)
         e = owner_note_delete(&x->owner, x->mvcc, pb_slice(r->key), pb_slice(r->range_end));
     if (e < 0)
@@ -145,6 +149,13 @@ int apply_delete_range(struct apply_ctx *x, const Etcdserverpb__DeleteRangeReque
         x->answer_too_large = true;
     *ret = out;
     return 0;
+}
+
+void apply_write_begin(struct apply_ctx *x)
+{
+    mvcc_write_begin(x->mvcc, x->arena);
+    if (x->large)
+        mvcc_write_large(x->mvcc, &x->deleted);
 }
 
 void apply_write_end(struct apply_ctx *x)
@@ -165,7 +176,7 @@ static int do_put(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protobuf
         e = apply_check_key(x, req->put);
     if (e < 0)
         return e;
-    mvcc_write_begin(x->mvcc, x->arena);
+    apply_write_begin(x);
     e = apply_put(x, req->put, mvcc_revision(x->mvcc) + 1, &out);
     apply_write_end(x);
     *ret = out ? &out->base : NULL;
@@ -200,7 +211,7 @@ static int do_delete_range(struct apply_ctx *x, const Steadpb__RaftRequest *req,
         return e;
     if (x->tombstones)
         return tombstone_range(x, req->delete_range, ret);
-    mvcc_write_begin(x->mvcc, x->arena);
+    apply_write_begin(x);
     e = apply_delete_range(x, req->delete_range, 0, &out);
     apply_write_end(x);
     if (e == 0)
@@ -256,21 +267,12 @@ static int do_lease_grant(struct apply_ctx *x, const Steadpb__RaftRequest *req,
 /* All attached keys go in one revision, in key order. */
 static int delete_attached(struct apply_ctx *x, int64_t id)
 {
-    struct slice *keys;
-    size_t n;
-
     if (x->tombstones) {
         mvcc_tombstone_lease(x->mvcc, id);
         return 0;
     }
-    int e = mvcc_lease_keys(x->mvcc, id, x->arena, &keys, &n);
-    if (e < 0)
-        return e;
-    mvcc_write_begin(x->mvcc, x->arena);
-    for (size_t i = 0; i < n && e == 0; i++) {
-        int64_t deleted;
-        e = mvcc_delete_range(x->mvcc, keys[i], SLICE_EMPTY, &deleted, NULL);
-    }
+    apply_write_begin(x);
+    const int e = mvcc_delete_leased(x->mvcc, id);
     apply_write_end(x);
     return e;
 }

@@ -30,11 +30,16 @@ struct apply_ctx {
                            and deletes take; 0: no bound of their own */
     bool leases_shared; /* with another thread: none is removed, the caller does that afterwards */
     bool tombstones;    /* A range tombstone does the delete, as apply_may_tombstone has allowed. */
+    bool large;         /* See mvcc_write_large. */
+    bool unanswered;    /* Nobody reads the response, so it gets no pairs of ranges or deletes. */
 
     /* Results beside the response. */
     struct mvcc_event *events;
     size_t nevents;
     int64_t events_rev;
+    const struct mvcc_deleted *deleted; /* A large write has no events for these ranges. */
+    bool
+        has_encoded_pairs; /* A large write gives prev_kvs as an unknown field, ready to be sent. */
     int64_t compacted_rev; /* > 0: a compaction was marked */
     bool answer_too_large; /* applied, but the response lacks pairs */
 
@@ -69,6 +74,10 @@ static inline bool apply_is_fatal(int code)
 /* A read-only transaction, answered without a log entry. */
 int apply_read_txn(struct apply_ctx *x, const Etcdserverpb__TxnRequest *txn,
                    ProtobufCMessage **ret);
+/* Encodes a response into out, which has room for its packed size. With x->has_encoded_pairs, its
+ * large fields give up their memory meanwhile, and must not be read again. */
+void apply_encode_response(const struct apply_ctx *x, const ProtobufCMessage *response,
+                           uint8_t *out);
 /* The header inside a response that apply or respond made; every response has one as its first
  * field. */
 Etcdserverpb__ResponseHeader *apply_header(const ProtobufCMessage *response);

@@ -20,7 +20,13 @@ int apply_check_key(struct apply_ctx *x, const Etcdserverpb__PutRequest *r);
 int apply_check_delete(struct apply_ctx *x, const Etcdserverpb__DeleteRangeRequest *r);
 int apply_txn(struct apply_ctx *x, const Etcdserverpb__TxnRequest *r, ProtobufCMessage **ret);
 
+void apply_write_begin(struct apply_ctx *x);
 void apply_write_end(struct apply_ctx *x);
+
+/* apply_encode.c: adds the pairs that r will delete to out, or sets x->answer_too_large. Returns 0
+ * or a failure of the store. */
+int apply_encode_pairs(struct apply_ctx *x, const Etcdserverpb__DeleteRangeRequest *r,
+                       Etcdserverpb__DeleteRangeResponse *out);
 
 /* apply_cluster.c: what members say about themselves and their versions. */
 int apply_about_cluster(struct apply_ctx *x, const Steadpb__RaftRequest *req);

@@ -97,20 +97,27 @@ static bool holds_missing(const Etcdserverpb__Compare *c)
     return c->target != ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE && holds(c, &none);
 }
 
-/* In memory of its own: a hundred compares over a large range must not add up. */
+struct range_compare {
+    const Etcdserverpb__Compare *c;
+    bool holds;
+};
+
+static int compare_next(void *ctx, const struct mvcc_kv *kv)
+{
+    struct range_compare *r = ctx;
+
+    r->holds = holds(r->c, kv);
+    return !r->holds;
+}
+
 static int eval_range(struct apply_ctx *x, const Etcdserverpb__Compare *c, bool *ret)
 {
-    struct mvcc_range q = {.key = pb_slice(c->key), .end = pb_slice(c->range_end)};
-    struct mvcc_range_result res;
-    struct arena a;
+    struct range_compare r = {c, holds_missing(c)};
+    const int e =
+        mvcc_each(x->mvcc, pb_slice(c->key), pb_slice(c->range_end),
+                  c->target == ETCDSERVERPB__COMPARE__COMPARE_TARGET__VALUE, compare_next, &r);
 
-    arena_init(&a, x->arena->max);
-    int e = mvcc_range(x->mvcc, &q, &a, &res);
-    if (e == 0)
-        *ret = res.n > 0 || holds_missing(c);
-    for (size_t i = 0; e == 0 && i < res.n && *ret; i++)
-        *ret = holds(c, &res.kvs[i]);
-    arena_deinit(&a);
+    *ret = r.holds;
     return e;
 }
 
@@ -320,7 +327,7 @@ static int run_op(struct txn_run *t, const Etcdserverpb__RequestOp *op,
 {
     switch (op->request_case) {
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
-        return run_range(t, op->request_range, out);
+        return t->x->unanswered ? 0 : run_range(t, op->request_range, out);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         return run_put(t, op->request_put, out);
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
@@ -374,7 +381,7 @@ int apply_txn(struct apply_ctx *x, const Etcdserverpb__TxnRequest *r, ProtobufCM
 
     if (e < 0)
         return e;
-    mvcc_write_begin(x->mvcc, x->arena);
+    apply_write_begin(x);
     e = run(&t, r, out);
     apply_write_end(x);
     out->header->revision = mvcc_revision(x->mvcc);

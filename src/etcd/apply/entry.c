@@ -139,16 +139,39 @@ const Steadpb__RaftRequest *entry_unpack(struct arena *a, struct slice entry)
     return req;
 }
 
-int64_t entry_revoked_lease(struct slice entry)
+static bool find_field(struct slice entry, uint64_t number, struct slice *ret)
 {
-    const uint64_t wanted = STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE << 3 | PB_WIRE_BYTES;
-    struct slice value;
-    struct arena a;
+    const uint64_t wanted = number << 3 | PB_WIRE_BYTES;
     uint64_t tag = 0;
 
-    for (const uint8_t *p = entry.p; p && p != entry.p + entry.n && tag != wanted;)
-        p = read_field(p, entry.p + entry.n, &tag, &value);
-    if (tag != wanted)
+    for (const uint8_t *p = entry.p; p && p != entry.p + entry.n;)
+        if ((p = read_field(p, entry.p + entry.n, &tag, ret)) && tag == wanted)
+            return true;
+    return false;
+}
+
+bool entry_is(struct slice entry, Steadpb__RaftRequest__RequestCase what)
+{
+    return find_field(entry, what, &(struct slice){0});
+}
+
+uint64_t entry_id(struct slice entry)
+{
+    struct slice raw;
+
+    if (!find_field(entry, FIELD_HEADER, &raw))
+        return 0;
+    Steadpb__RaftHeader *header = steadpb__raft_header__unpack(NULL, raw.n, raw.p);
+    const uint64_t id = header ? header->id : 0;
+    steadpb__raft_header__free_unpacked(header, NULL);
+    return id;
+}
+
+int64_t entry_revoked_lease(struct slice entry)
+{
+    struct arena a;
+
+    if (!entry_is(entry, STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE))
         return 0;
     arena_init(&a, SIZE_MAX / 2); /* The entry's size is the limit. */
     const Steadpb__RaftRequest *req = entry_unpack(&a, entry);

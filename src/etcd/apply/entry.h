@@ -24,5 +24,8 @@ int entry_add_v2_form(const struct v2_request *r, struct buf *out);
 const Steadpb__RaftRequest *entry_unpack(struct arena *a, struct slice entry);
 /* Returns the id of the lease that the entry revokes, or 0. Other entries are not decoded. */
 int64_t entry_revoked_lease(struct slice entry);
+/* These tell the kind of an entry, and the id in its header or 0, without decoding its request. */
+bool entry_is(struct slice entry, Steadpb__RaftRequest__RequestCase what);
+uint64_t entry_id(struct slice entry);
 
 #endif

@@ -46,12 +46,21 @@ static struct slice record_key(struct slice key, struct buf *out)
     return buf_slice(out);
 }
 
-static int check_owns(const struct owner *o, struct mvcc *m, const struct mvcc_kv *kv)
+struct ownership {
+    const struct owner *owner;
+    struct mvcc *mvcc;
+};
+
+static int check_owns(void *ctx, const struct mvcc_kv *kv)
 {
+    const struct ownership *x = ctx;
+    const struct owner *o = x->owner;
     cleanup_buf struct buf name = {.max = SIZE_MAX};
     struct mvcc_kv record;
-    const int r = mvcc_get(m, record_key(kv->key, &name), 0, &record);
 
+    if (!overlaps(o->role, kv->key, SLICE_EMPTY))
+        return 0;
+    const int r = mvcc_get(x->mvcc, record_key(kv->key, &name), 0, &record);
     if (r < 0)
         return r == ERR_KEY_NOT_FOUND ? ERR_PERMISSION_DENIED : r;
     return owners_record_is_valid(record.mod_rev, kv->mod_rev) && slice_eq(record.value, o->name)
@@ -65,16 +74,7 @@ int owner_may_change(const struct owner *o, struct mvcc *m, struct slice key, st
         return 0;
     if (end.n == 0 && key.n > OWNERS_KEY_MAX)
         return ERR_PERMISSION_DENIED;
-
-    struct mvcc_range_result found;
-    struct arena a;
-    arena_init(&a, SIZE_MAX); /* A bound would be a verdict that other members do not share. */
-    int r = mvcc_range(m, &(struct mvcc_range){key, end, .keys_only = true}, &a, &found);
-    for (size_t i = 0; r == 0 && i < found.n; i++)
-        if (overlaps(o->role, found.kvs[i].key, SLICE_EMPTY))
-            r = check_owns(o, m, &found.kvs[i]);
-    arena_deinit(&a);
-    return r;
+    return mvcc_each(m, key, end, false, check_owns, &(struct ownership){o, m});
 }
 
 int owner_note_put(const struct owner *o, struct mvcc *m, struct slice key, int64_t lease)

@@ -3,7 +3,7 @@
 #include "wire/pb/pb.h"
 
 /* protobuf-c spells "not set" for bytes as length 0, which is proto3's rule too. */
-static void fill_kv(Mvccpb__KeyValue *out, const struct mvcc_kv *kv)
+void respond_fill_kv(Mvccpb__KeyValue *out, const struct mvcc_kv *kv)
 {
     mvccpb__key_value__init(out);
     out->key = PB_BYTES(kv->key);
@@ -19,7 +19,7 @@ Mvccpb__KeyValue *respond_kv(struct arena *a, const struct mvcc_kv *kv)
     Mvccpb__KeyValue *out = arena_alloc(a, sizeof *out);
 
     if (out)
-        fill_kv(out, kv);
+        respond_fill_kv(out, kv);
     return out;
 }
 
@@ -82,7 +82,7 @@ int respond_range(struct mvcc *m, const Etcdserverpb__RangeRequest *q, struct ar
     for (size_t i = 0; i < res.n; i++) {
         if (copy_kv(a, &res.kvs[i]) < 0)
             return ERR_LIMIT;
-        fill_kv(&kvs[i], &res.kvs[i]);
+        respond_fill_kv(&kvs[i], &res.kvs[i]);
         list[i] = &kvs[i];
     }
     out->kvs = list;

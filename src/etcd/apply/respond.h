@@ -18,5 +18,7 @@ struct mvcc_range respond_query(const Etcdserverpb__RangeRequest *q);
 /* Runs a range and makes the response (header absent). 0 or the code of mvcc_range. */
 int respond_range(struct mvcc *m, const Etcdserverpb__RangeRequest *q, struct arena *a,
                   Etcdserverpb__RangeResponse **ret);
+/* Initializes out with kv, whose key and value it borrows. */
+void respond_fill_kv(Mvccpb__KeyValue *out, const struct mvcc_kv *kv);
 
 #endif

@@ -227,6 +227,10 @@ struct defrag_wait {
 };
 void server_defragment(struct server *s, struct defrag_wait *w);
 
+/* Within a proposal_done: returns the response as a gRPC frame if another thread has encoded it,
+ * else NULL. The caller may take the buffer's memory. */
+struct buf *server_encoded_response(struct server *s, const ProtobufCMessage *response);
+
 /* HashKV at a revision (<= 0: the newest), of a compaction if that ended there. done hears it
  * later, never from within; ERR_COMPACTED, ERR_FUTURE_REV, ERR_STOPPED. */
 struct hash_ask;

@@ -139,6 +139,7 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
             return false;
         }
     }
+    x.large = x.unanswered = !s->started; /* A start has neither watchers nor clients. */
     int code = apply_request(&x, req, &resp);
     if (apply_is_fatal(code))
         server_die_of_store(s, code);

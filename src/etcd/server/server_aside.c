@@ -15,6 +15,8 @@
 
 #include "base/log.h"
 #include "etcd/apply/entry.h"
+#include "wire/grpc/grpc_text.h"
+#include "wire/limits.h"
 
 /* An entry that still misses pages after so many fetches counts as large. The cache may be too
  * small to hold them all at once. */
@@ -43,6 +45,8 @@ struct aside {
     ProtobufCMessage *resp;
     int code;
     struct slice *keys; /* of its events, in order; NULL: they are few */
+    Etcdserverpb__ResponseHeader header;
+    struct buf encoded; /* This is resp as a gRPC frame, or empty. */
 };
 
 /* --- what waits --- */
@@ -94,6 +98,20 @@ static void list_keys(struct aside *a)
         qsort(a->keys, n, sizeof *a->keys, by_bytes);
 }
 
+static void encode_response(struct aside *a)
+{
+    if (a->code < 0 || a->x.unanswered || a->x.answer_too_large)
+        return;
+    a->header.revision = apply_header(a->resp)->revision;
+    *apply_header(a->resp) = a->header;
+    const size_t n = protobuf_c_message_get_packed_size(a->resp);
+    if (buf_reserve(&a->encoded, GRPC_FRAME_HEAD + n) < 0)
+        return; /* The call refuses it for its size. */
+    a->encoded.n = GRPC_FRAME_HEAD + n;
+    grpc_frame_head(a->encoded.p, n);
+    apply_encode_response(&a->x, a->resp, a->encoded.p + GRPC_FRAME_HEAD);
+}
+
 static int run(void *arg)
 {
     struct aside *a = arg;
@@ -104,6 +122,7 @@ static int run(void *arg)
     if (apply_is_fatal(a->code))
         return a->code;
     list_keys(a);
+    encode_response(a);
     mvcc_set_applied(a->mvcc, a->later->entry.index, a->later->entry.term);
     r = mvcc_flush(a->mvcc);
     if (r == 0)
@@ -118,6 +137,7 @@ static int free_memory(void *arg)
     struct aside *a = arg;
 
     arena_deinit(&a->arena);
+    buf_deinit(&a->encoded);
     return 0;
 }
 
@@ -154,21 +174,33 @@ static void done(void *arg, int result)
     s->views--;
     s->mvcc = a->mvcc;
     s->large.aside = NULL;
-    s->large.wrote_much |= a->keys != NULL;
+    s->large.wrote_much |= a->keys || a->x.deleted;
     s->stats.long_writes++;
     watch_hub_read_from(s->watches, s->mvcc);
     server_commit_done(s, server_now_ns(s));
-    if (a->keys) {
+    if (a->keys || a->x.deleted)
         server_pin_written(s, a->x.events_rev);
+    if (a->x.deleted)
+        watch_hub_publish_deleted(s->watches, a->x.deleted, a->x.events_rev);
+    if (a->keys) {
         watch_hub_publish_many(s->watches, a->x.events, a->x.nevents, a->x.events_rev, a->keys);
         a->x.nevents = 0;
     }
+    s->large.responding = a;
     server_applied_aside(s, e, &a->x, a->req, a->code, a->resp);
+    s->large.responding = NULL;
     server_note_applied(s, e);
     drop_first(s);
     server_offload_short(s, free_memory, freed, a); /* hundreds of MiB take their time */
     if (!s->stopping)
         server_turn(s);
+}
+
+struct buf *server_encoded_response(struct server *s, const ProtobufCMessage *response)
+{
+    struct aside *a = s->large.responding;
+
+    return a && a->resp == response && a->encoded.n ? &a->encoded : NULL;
 }
 
 static struct aside *prepare(struct server *s, const struct later *l)
@@ -179,7 +211,12 @@ static struct aside *prepare(struct server *s, const struct later *l)
     a->later = l;
     arena_init(&a->arena, APPLY_ARENA_BYTES);
     a->x = server_apply_ctx(s, &a->arena);
-    a->x.leases_shared = true;
+    a->x.leases_shared = a->x.large = true;
+    const struct proposal *p = proposals_find(&s->proposals, entry_id(l->entry.data));
+    a->x.unanswered = !p || !p->done;
+    etcdserverpb__response_header__init(&a->header);
+    server_header(s, &a->header);
+    buf_init(&a->encoded, GRPC_FRAME_HEAD + LIMIT_RESPONSE_BYTES);
     return a;
 }
 

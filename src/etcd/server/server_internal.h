@@ -344,6 +344,7 @@ struct large_writes {
     struct aside *aside;
     struct page_misses missed; /* The entry that was last refused needs these pages. */
     bool wrote_much;           /* The store still has the memory of such a write. */
+    struct aside *responding;  /* This one has been applied, and its client is being told. */
 };
 
 /* server_fetch.c. Each kind has one fetch at a time. */

@@ -158,7 +158,7 @@ int db_env_make(struct db *db, unsigned more_flags)
         return rc;
     mdb_env_set_userctx(db->env, db);
     mdb_env_set_assert(db->env, engine_assert);
-    if (!(rc = mdb_env_set_maxdbs(db->env, DB_TABLES_ALL)) &&
+    if (!(rc = mdb_env_set_maxdbs(db->env, DB_TABLES_ALL + 1 /* for db_spill */)) &&
         !(rc = mdb_env_set_maxreaders(db->env, DB_READERS_MAX)) &&
         !(rc = mdb_env_set_mapsize(db->env, db->map_bytes)) &&
         !(rc = mdb_env_open(db->env, db->path, flags, 0600)) &&

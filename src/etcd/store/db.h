@@ -92,6 +92,9 @@ int db_append(struct db *db, enum db_table t, struct slice key,
 int db_del(struct db *db, enum db_table t, struct slice key); /* 0 or ERR_KEY_NOT_FOUND */
 /* A record was changed through a cursor. A defragmentation has to know of each that changes. */
 void db_note_key(struct db *db, enum db_table t, struct slice key, size_t value_bytes);
+/* Moves the transaction's dirty pages from memory to the file, without a commit. Slices that lie in
+ * the database end, as after a change. Returns 0, or a failure as of a commit. */
+int db_spill(struct db *db);
 /* Ends a transaction that has changed nothing, so that another thread may write. */
 void db_let_go(struct db *db);
 int db_error(int mdb_rc); /* LMDB's code as ours */

@@ -83,6 +83,11 @@ struct mvcc_range_result {
  * ERR_FUTURE_REV, ERR_COMPACTED, ERR_LIMIT (arena full), ERR_DATA_DAMAGED. */
 int mvcc_range(struct mvcc *m, const struct mvcc_range *q, struct arena *a,
                struct mvcc_range_result *ret);
+/* Gives each pair that stands in the range now to fn, in key order and in constant memory. fn may
+ * read the store, and returns 0 to go on, 1 to stop, or a failure. Returns 0 or a failure. */
+typedef int mvcc_kv_fn(void *ctx, const struct mvcc_kv *kv);
+int mvcc_each(struct mvcc *m, struct slice key, struct slice end, bool with_values, mvcc_kv_fn *fn,
+              void *ctx);
 /* The one key at a revision (<= 0: now). 0, ERR_KEY_NOT_FOUND, or as mvcc_range. No arena for short
  * keys. */
 int mvcc_get(struct mvcc *m, struct slice key, int64_t rev, struct mvcc_kv *ret);
@@ -154,6 +159,18 @@ struct mvcc_prevs {
 /* prevs may be NULL. */
 int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_t *ret_deleted,
                       struct mvcc_prevs *prevs);
+/* A range in which a large write has deleted keys. It lies in the write's arena. */
+struct mvcc_deleted {
+    struct slice key, end;
+    const struct mvcc_deleted *next;
+};
+/* Makes the write a large one, whose memory does not grow with the keys that it deletes. Its pages
+ * go to the file early, which can block. A delete that has an end and no prevs gives no events, but
+ * adds its range to the list *io. */
+void mvcc_write_large(struct mvcc *m, const struct mvcc_deleted **io);
+/* Deletes the keys of a lease, in key order. A large write treats very many of them as a range.
+ * Returns 0, ERR_LIMIT, or a failure of the store. */
+int mvcc_delete_leased(struct mvcc *m, int64_t lease);
 /* Ends the write: the new revision (or the old one if nothing was written), and its events in
  * order. */
 int64_t mvcc_write_end(struct mvcc *m, struct mvcc_event **ret_events, size_t *ret_n);

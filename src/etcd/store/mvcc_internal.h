@@ -86,8 +86,10 @@ struct mvcc {
     struct arena *arena;
     uint32_t sub; /* changes made in this write */
     struct mvcc_event *events;
-    size_t events_cap;
-    uint64_t ops; /* of this write, for the statistics */
+    size_t n_events, events_cap;
+    const struct mvcc_deleted **deleted; /* It is NULL unless the write is large. */
+    size_t unspilled_bytes;              /* Its dirty pages take about so many, at worst. */
+    uint64_t ops;                        /* of this write, for the statistics */
 
     struct table_sum rows; /* of rows.h; a value in meta keeps it */
     bool rows_changed;

@@ -44,6 +44,34 @@ static int skip_deleted(struct walk *w)
     return written.n || !range_is_open(end);
 }
 
+struct pairs {
+    struct table_reader r;
+    struct mvcc *m;
+    bool with_values;
+    mvcc_kv_fn *fn;
+    void *ctx;
+};
+
+static int give_pair(void *ctx, struct slice key, const struct index_entry *entry)
+{
+    const struct pairs *p = ctx;
+    struct mvcc_kv kv;
+
+    p->m->stats.walked++;
+    if (!mvcc_is_live(&p->r, key, entry, INT64_MAX))
+        return 0;
+    return mvcc_version_at(&p->r, key, entry, INT64_MAX, p->with_values, &kv) ?: p->fn(p->ctx, &kv);
+}
+
+int mvcc_each(struct mvcc *m, struct slice key, struct slice end, bool with_values, mvcc_kv_fn *fn,
+              void *ctx)
+{
+    struct pairs p = {mvcc_reader(m), m, with_values, fn, ctx};
+
+    m->stats.ranges++;
+    return key.n ? mvcc_walk(&p.r, key, end, true, give_pair, &p) : ERR_EMPTY_KEY;
+}
+
 int mvcc_walk(const struct table_reader *r, struct slice key, struct slice end, bool live,
               int (*each)(void *ctx, struct slice key, const struct index_entry *entry), void *ctx)
 {

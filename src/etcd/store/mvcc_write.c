@@ -1,5 +1,11 @@
 #include "etcd/store/mvcc_internal.h"
 
+#define BATCH_BYTES  (256u << 10) /* A large write finds so many bytes of victims at a time. */
+#define SPILL_BYTES  (8u << 20)   /* It keeps about so many bytes of dirty pages. */
+#define CHANGE_BYTES 4096         /* Each change may touch a page of its own. */
+/* With more keys than this, a walk over the index finds those of a lease in the place of a list. */
+#define LISTED_KEYS_MAX 20000
+
 void mvcc_write_begin(struct mvcc *m, struct arena *a)
 {
     assert(!m->writing && !m->bounded);
@@ -7,8 +13,16 @@ void mvcc_write_begin(struct mvcc *m, struct arena *a)
     m->arena = a;
     m->sub = 0;
     m->events = NULL;
-    m->events_cap = 0;
+    m->n_events = m->events_cap = 0;
+    m->deleted = NULL;
     m->ops = 0;
+}
+
+void mvcc_write_large(struct mvcc *m, const struct mvcc_deleted **io)
+{
+    assert(m->writing);
+    m->deleted = io;
+    m->unspilled_bytes = 0;
 }
 
 int64_t mvcc_write_end(struct mvcc *m, struct mvcc_event **ret_events, size_t *ret_n)
@@ -22,9 +36,9 @@ int64_t mvcc_write_end(struct mvcc *m, struct mvcc_event **ret_events, size_t *r
     m->writing = false;
     m->arena = NULL;
     if (ret_events)
-        *ret_events = m->sub ? m->events : NULL;
+        *ret_events = m->n_events ? m->events : NULL;
     if (ret_n)
-        *ret_n = m->sub;
+        *ret_n = m->n_events;
     m->sub = 0;
     return m->s.rev;
 }
@@ -85,7 +99,16 @@ int mvcc_write_version(struct mvcc *m, const struct table_reader *r, const struc
     return rc;
 }
 
-/* Writes the version as the next change of this write, which has room for its event. */
+static int spill_maybe(struct mvcc *m, const struct history_record *rec)
+{
+    m->unspilled_bytes += CHANGE_BYTES + 2 * rec->key.n + rec->value.n;
+    if (m->unspilled_bytes < SPILL_BYTES)
+        return 0;
+    m->unspilled_bytes = 0;
+    return db_spill(m->db);
+}
+
+/* Writes the version as the next change of this write. */
 static int write_change(struct mvcc *m, const struct table_reader *r, const struct index_entry *old,
                         struct history_record *rec)
 {
@@ -97,7 +120,14 @@ static int write_change(struct mvcc *m, const struct table_reader *r, const stru
         return rc;
     if (is_live != was_live)
         counts_change(&m->counts, rec->key, is_live ? 1 : -1);
-    m->events[m->sub++] = (struct mvcc_event){
+    m->sub++;
+    return m->deleted ? spill_maybe(m, rec) : 0;
+}
+
+/* The write has room for it. */
+static int add_event(struct mvcc *m, const struct history_record *rec)
+{
+    m->events[m->n_events++] = (struct mvcc_event){
         .is_delete = rec->tombstone,
         .kv = {.key = rec->key,
                .value = rec->value,
@@ -112,7 +142,7 @@ static int write_change(struct mvcc *m, const struct table_reader *r, const stru
 static bool grow_events(struct mvcc *m, size_t more)
 {
     return more <= UINT32_MAX - m->sub &&
-           mvcc_grow(m->arena, &m->events, sizeof *m->events, m->sub, more, &m->events_cap);
+           mvcc_grow(m->arena, &m->events, sizeof *m->events, m->n_events, more, &m->events_cap);
 }
 
 int mvcc_put(struct mvcc *m, struct slice key, struct slice value, int64_t lease,
@@ -145,7 +175,7 @@ int mvcc_put(struct mvcc *m, struct slice key, struct slice value, int64_t lease
     m->stats.puts++;
     m->stats.put_bytes += key.n + value.n;
     m->ops++;
-    return write_change(m, &r, known ? &old : NULL, &rec);
+    return write_change(m, &r, known ? &old : NULL, &rec) ?: add_event(m, &rec);
 }
 
 /* --- deletes: first find, then change, since a walk cannot see the table change --- */
@@ -156,6 +186,8 @@ struct victims {
     struct slice *keys; /* in the arena */
     struct index_entry *entries;
     size_t n, cap;
+    int64_t lease;    /* Unless this is 0, a batch takes only the keys of that lease. */
+    struct buf *next; /* A full batch leaves the key here with which the next begins. */
 };
 
 static bool grow_victims(struct victims *vs, size_t more)
@@ -221,6 +253,73 @@ static int copy_prevs(struct mvcc *m, const struct table_reader *r, const struct
     return prevs->too_many ? 0 : rc;
 }
 
+static int add_to_batch(void *ctx, struct slice key, const struct index_entry *entry)
+{
+    struct victims *vs = ctx;
+
+    if (vs->arena->used > BATCH_BYTES)
+        return buf_append_slice(vs->next, key) ?: 1;
+    return vs->lease && entry->lease != vs->lease ? 0 : add_victim(vs, key, entry);
+}
+
+/* Deletes the first keys from *io_from on, and leaves that empty at the end of the range. */
+static int delete_batch(struct mvcc *m, struct buf *io_from, struct slice end, int64_t lease)
+{
+    const struct table_reader r = mvcc_reader(m);
+    struct buf next = {.max = io_from->max};
+    struct arena a;
+    struct victims vs = {.r = &r, .arena = &a, .lease = lease, .next = &next};
+
+    arena_init(&a, SIZE_MAX); /* add_to_batch bounds it. */
+    int rc = mvcc_walk(&r, buf_slice(io_from), end, true, add_to_batch, &vs);
+    if (vs.n > UINT32_MAX - m->sub)
+        rc = ERR_LIMIT;
+    for (size_t i = 0; i < vs.n && rc == 0; i++) {
+        struct history_record rec = {.tombstone = true, .key = vs.keys[i]};
+        rc = write_change(m, &r, &vs.entries[i], &rec);
+    }
+    arena_deinit(&a);
+    buf_deinit(io_from);
+    *io_from = next;
+    return rc;
+}
+
+static int delete_in_batches(struct mvcc *m, struct slice key, struct slice end, int64_t lease,
+                             int64_t *ret_deleted)
+{
+    cleanup_buf struct buf from = {.max = SIZE_MAX};
+    struct mvcc_deleted *range = arena_alloc(m->arena, sizeof *range);
+    const uint32_t before = m->sub;
+
+    if (!range || !copy_slice(m->arena, key, &range->key) ||
+        !copy_slice(m->arena, end, &range->end))
+        return ERR_LIMIT;
+    int rc = buf_append_slice(&from, key);
+    while (rc == 0 && from.n)
+        rc = delete_batch(m, &from, end, lease);
+    m->stats.deletes++;
+    m->ops++;
+    *ret_deleted = m->sub - before;
+    range->next = *m->deleted;
+    if (*ret_deleted)
+        *m->deleted = range;
+    return rc;
+}
+
+int mvcc_delete_leased(struct mvcc *m, int64_t lease)
+{
+    struct slice *keys = NULL;
+    int64_t deleted;
+    size_t n = 0;
+
+    if (m->deleted && !mvcc_expanding(m) && mvcc_lease_has(m, lease, LISTED_KEYS_MAX))
+        return delete_in_batches(m, SLICE_LIT("\0"), SLICE_LIT("\0"), lease, &deleted);
+    int rc = mvcc_lease_keys(m, lease, m->arena, &keys, &n);
+    for (size_t i = 0; i < n && rc == 0; i++)
+        rc = mvcc_delete_range(m, keys[i], SLICE_EMPTY, &deleted, NULL);
+    return rc;
+}
+
 int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_t *ret_deleted,
                       struct mvcc_prevs *prevs)
 {
@@ -233,6 +332,8 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_
         *prevs = (struct mvcc_prevs){.max = prevs->max};
     if (key.n == 0)
         return ERR_EMPTY_KEY;
+    if (m->deleted && end.n && !prevs)
+        return delete_in_batches(m, key, end, 0, ret_deleted);
     int rc = find_victims(&r, key, end, &vs);
     if (rc == 0 && prevs && vs.n)
         rc = copy_prevs(m, &r, &vs, prevs);
@@ -242,7 +343,7 @@ int mvcc_delete_range(struct mvcc *m, struct slice key, struct slice end, int64_
         return ERR_LIMIT;
     for (size_t i = 0; i < vs.n && rc == 0; i++) {
         struct history_record rec = {.tombstone = true, .key = vs.keys[i]};
-        rc = write_change(m, &r, &vs.entries[i], &rec);
+        rc = write_change(m, &r, &vs.entries[i], &rec) ?: add_event(m, &rec);
     }
     m->stats.deletes++;
     m->ops++;

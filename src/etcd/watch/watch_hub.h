@@ -59,6 +59,9 @@ bool watch_hub_publish(struct watch_hub *h, const struct mvcc_event *ev, size_t 
  * the n events, sorted. */
 void watch_hub_publish_many(struct watch_hub *h, const struct mvcc_event *ev, size_t n, int64_t rev,
                             const struct slice *keys);
+/* A large write has deleted these ranges. Their watchers read all of revision rev from the store,
+ * and local ones get on_gap. The write's other events are published after this. */
+void watch_hub_publish_deleted(struct watch_hub *h, const struct mvcc_deleted *ranges, int64_t rev);
 /* The store has just applied a range tombstone. Watchers that it concerns wait for its expansion
  * and then read the events from the store. Local ones get on_gap at once. */
 void watch_hub_publish_tombstone(struct watch_hub *h);

@@ -363,8 +363,17 @@ void watch_hub_publish_many(struct watch_hub *h, const struct mvcc_event *ev, si
     h->publishing = false;
 }
 
-/* Tells all local watchers, or only those that the range tombstone concerns. */
-static void tell_of_gap(struct watch_hub *h, bool all)
+static bool meets_any(const struct watch_key *k, const struct mvcc_deleted *ranges)
+{
+    for (const struct mvcc_deleted *d = ranges; d; d = d->next)
+        if (watch_key_holds(k, d->key) ||
+            watch_key_holds(&(struct watch_key){.key = d->key, .end = d->end}, k->key))
+            return true;
+    return false;
+}
+
+/* Tells all local watchers, or only those that the ranges or the range tombstone concern. */
+static void tell_of_gap(struct watch_hub *h, bool all, const struct mvcc_deleted *ranges)
 {
     struct list untold;
 
@@ -374,9 +383,24 @@ static void tell_of_gap(struct watch_hub *h, bool all)
         struct watch_local *w = list_first(&untold, struct watch_local, link);
         list_del(&w->link);
         list_add_tail(&h->locals, &w->link);
-        if (all || mvcc_events_are_due(h->conf.mvcc, w->key.key, w->key.end))
+        if (all || meets_any(&w->key, ranges) ||
+            mvcc_events_are_due(h->conf.mvcc, w->key.key, w->key.end))
             w->on_gap(w);
     }
+}
+
+void watch_hub_publish_deleted(struct watch_hub *h, const struct mvcc_deleted *ranges, int64_t rev)
+{
+    assert(!h->publishing);
+    watch_hub_flush(h);
+    map_for_each (e, &h->ids) {
+        struct watcher *w = e->value;
+        if (is_listening(w) && w->next_rev <= rev && meets_any(&w->key, ranges)) {
+            watcher_set_behind(w, rev);
+            watcher_set_held(w);
+        }
+    }
+    tell_of_gap(h, false, ranges);
 }
 
 void watch_hub_publish_tombstone(struct watch_hub *h)
@@ -395,7 +419,7 @@ void watch_hub_publish_tombstone(struct watch_hub *h)
         }
     }
     mvcc_allow_all(m, false);
-    tell_of_gap(h, false);
+    tell_of_gap(h, false, NULL);
 }
 
 /* --- another store --- */
@@ -415,5 +439,5 @@ void watch_hub_replace_store(struct watch_hub *h, struct mvcc *m, int64_t last_r
         if (is_listening(w) && w->next_rev <= mvcc_revision(m))
             watcher_set_behind(w, MAX(w->next_rev, last_rev + 1));
     }
-    tell_of_gap(h, true);
+    tell_of_gap(h, true, NULL);
 }
