@@ -6,7 +6,7 @@ import signal
 import time
 
 import pytest
-from test_auth import BAD_TOKEN, CHEAP, add_user, login
+from test_auth import BAD_TOKEN, CHEAP, add_user, guard, login
 
 from harness.api import op_del, op_put, refused
 from harness.cluster import Cluster, eventually
@@ -69,6 +69,33 @@ def test_leases_outlive_a_stalled_sync_of_a_lone_member():
             assert [stream.recv().TTL for _ in range(6)] == [2] * 6
         eventually(lambda: api.LeaseTimeToLive(ID=2).grantedTTL == 0)
         assert api.Range(key=b"k").count == 1
+
+
+@pytest.mark.parametrize("kind", ["follower", "checkpointed", "elected"])
+def test_the_renewal_of_a_user_waits_for_no_apply(kind):
+    with Cluster(3, args=("--bcrypt-cost=4",)) as cluster:
+        for member in cluster.members:
+            member.may_stall()
+        leader, (follower, third) = cluster.start().wait_leader(), cluster.followers()
+        slow, follower_id = leader if kind == "checkpointed" else follower, int(cluster.id_of(follower), 16)
+        for i in range(80):
+            leader.api.txn(then=[op_put(b"big/%d/%d" % (i, k)) for k in range(128)])
+        root, elsewhere, ann = guard(leader), login(third, "root"), login(slow, "ann")
+        ann.LeaseGrant(ID=1, TTL=10)
+        ann.Put(key=b"in/k", lease=1)
+        if kind != "follower":
+            eventually(lambda: root.LeaseTimeToLive(ID=1).TTL < 4)
+        with slow.stalled("db"):
+            ann.Put(key=b"in/unsynced")
+            elsewhere.Txn(success=[op_del(b"big/", range_end=b"big0"), op_put(b"in/done")])
+            if kind == "elected":
+                root.MoveLeader(targetID=follower_id)
+            for member in slow, third:
+                with member.api.keep_alive(ann.metadata) as stream:
+                    stream.send(ID=1)
+                    assert stream.recv(timeout=3).TTL == 10
+            assert ann.Range(key=b"in/done", serializable=True).count == 0
+        assert root.LeaseTimeToLive(ID=1).TTL > 6
 
 
 @contextlib.contextmanager

@@ -12,6 +12,7 @@ struct lease {
     int64_t stored_s; /* the remaining time the durable side knows */
     uint64_t deadline_ns;
     size_t heap_pos; /* NOT_IN_HEAP: handed out for revocation */
+    bool renewed_early;
     bool expired;    /* was handed out once, or refused a renewal; no way back */
     unsigned doubts; /* checkpoints of less than all that were handed out and not yet applied */
 };
@@ -180,6 +181,17 @@ int lease_renew(struct lease_set *s, int64_t id, uint64_t expiry_ns, uint64_t no
     return l->doubts || l->stored_s < l->ttl_s;
 }
 
+int lease_renew_early(struct lease_set *s, int64_t id, int64_t *ret_ttl_s)
+{
+    struct lease *l = find(s, id);
+
+    if (!l)
+        return ERR_LEASE_NOT_FOUND;
+    l->renewed_early = true;
+    *ret_ttl_s = l->ttl_s;
+    return 0;
+}
+
 static uint64_t left_ns(const struct lease *l, uint64_t now_ns)
 {
     return is_expired(l, now_ns) ? 0 : l->deadline_ns - now_ns;
@@ -260,7 +272,9 @@ void lease_promote(struct lease_set *s, uint64_t now_ns, uint64_t extend_ns)
         struct lease *l = e->value;
         l->expired = false;
         l->doubts = 0;
-        l->deadline_ns = deadline_after(now_ns + extend_ns, l->stored_s);
+        l->deadline_ns =
+            deadline_after(now_ns + extend_ns, l->renewed_early ? l->ttl_s : l->stored_s);
+        l->renewed_early = false;
         if (l->heap_pos == NOT_IN_HEAP)
             heap_push(s, l);
         else

@@ -32,6 +32,8 @@ bool lease_exists(const struct lease_set *s, int64_t id);
  * as of expiry_ns (expiry_clock.h), and is final. */
 int lease_renew(struct lease_set *s, int64_t id, uint64_t expiry_ns, uint64_t now_ns,
                 int64_t *ret_ttl_s);
+/* A renewal before lease_promote, which will then give the full ttl. 0 or ERR_LEASE_NOT_FOUND. */
+int lease_renew_early(struct lease_set *s, int64_t id, int64_t *ret_ttl_s);
 /* Whole seconds left (truncated, >= 0) and granted: 0 or ERR_LEASE_NOT_FOUND. */
 int lease_time_to_live(const struct lease_set *s, int64_t id, uint64_t now_ns, int64_t *ret_left_s,
                        int64_t *ret_granted_s);

@@ -180,6 +180,8 @@ struct log_batches {
     struct list gathered; /* These are to be written, the oldest first. */
     struct list spare_batches;
     struct list revocations; /* Of leases, until they are applied: server_renewal.c. */
+    uint64_t first_noted; /* That list knows nothing of entries before this one, or of any if 0. */
+    struct list renewals; /* These wait for the commit of their entries. */
     struct batch *writing;
     struct raft_hard_state hard_state; /* The newest that raft has given out. */
     bool hard_state_dirty;             /* It is not in a frame yet. */
@@ -552,6 +554,12 @@ void server_note_revocation(struct server *s, const struct raft_entry *e); /* fo
 void server_forget_revocations(struct server *s, uint64_t applied);
 /* As lease_renew, or ERR_LEADER_CHANGED if this member does not time the leases. */
 int server_extend_lease(struct server *s, int64_t id, int64_t *ret_ttl_s);
+/* The same, but a new leader with entries left to apply may return 1 too. */
+int server_renew_lease_now(struct server *s, int64_t id, int64_t *ret_ttl_s);
+/* Responds to the renewals whose entries are committed, although not yet applied. */
+void server_renewals_committed(struct server *s);
+void server_note_renewal(struct server *s, const struct raft_entry *e); /* for each new entry */
+void server_forget_renewals(struct server *s);
 /* A renewal that has waited for the log gives the full TTL from its response on. */
 void server_renewals_applied(struct server *s, const Steadpb__LeaseCheckpoints *c);
 

@@ -101,7 +101,7 @@ static void checkpoint_leases(struct server *s, uint64_t now_ns)
 int server_lease_renew(struct server *s, int64_t id, int64_t *ret_ttl_s, proposal_done *done,
                        void *ctx, struct proposal **ret)
 {
-    int r = server_extend_lease(s, id, ret_ttl_s);
+    int r = server_renew_lease_now(s, id, ret_ttl_s);
 
     s->metrics.lease_renewed += r >= 0;
     if (r <= 0)

@@ -13,6 +13,7 @@ void server_write_init(struct server *s)
     list_init(&s->log.gathered);
     list_init(&s->log.spare_batches);
     list_init(&s->log.revocations);
+    list_init(&s->log.renewals);
     arena_init(&s->apply_arena, APPLY_ARENA_BYTES);
 }
 
@@ -33,6 +34,7 @@ void server_write_free(struct server *s)
     free_batches(&s->log.gathered);
     free_batches(&s->log.spare_batches);
     server_forget_revocations(s, UINT64_MAX);
+    server_forget_renewals(s);
     arena_deinit(&s->apply_arena);
 }
 
@@ -76,6 +78,7 @@ static struct batch *gather_entry(struct server *s, const struct raft_entry *e)
         assert(r == 0);
     }
     server_note_revocation(s, e);
+    server_note_renewal(s, e);
     b->last_index = s->log.last = e->index;
     b->last_term = e->term;
     b->awaited = true;
@@ -166,6 +169,7 @@ static void drain_ready(struct server *s)
         server_answer_reads(s, rd.reads, rd.nreads);
         server_note_leader(s);
     }
+    server_renewals_committed(s);
     if (s->spare.failed &&
         s->cut.allowed.index > s->log.marked_index) { /* no entry may come to take it along */
         if (s->log.hard_state_dirty)
