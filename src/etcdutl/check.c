@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "etcd/server/data_dir.h"
-#include "etcd/store/mvcc.h"
+#include "etcd/store/mvcc_view.h"
 #include "wal/wal.h"
 #include "etcdutl/snapshot_file.h"
 
@@ -17,7 +17,9 @@ static void show_progress(void *ctx, uint64_t done, uint64_t all)
         fprintf(stderr, "\r%" PRIu64 " of %" PRIu64 " records", done, all);
 }
 
-static int open_store(const char *data_dir, struct db **ret_db, struct mvcc **ret_m, struct err *e)
+/* A store that is only read and cannot be written, as after disk errors, gets no *ret_m. */
+static int open_store(const char *data_dir, bool only_read, struct db **ret_db, struct mvcc **ret_m,
+                      struct err *e)
 {
     cleanup_free char *path = xasprintf("%s/member/snap/db", data_dir);
     struct db_conf dc = {.path = path, .map_bytes = DB_MAP_DISK};
@@ -25,6 +27,8 @@ static int open_store(const char *data_dir, struct db **ret_db, struct mvcc **re
     *ret_m = NULL;
     if (access(path, F_OK) < 0)
         return err_set(e, -errno, "no store at '%s'", path);
+    if (only_read && access(path, W_OK) < 0)
+        return db_open_read_only(path, ret_db, e) ?: db_check_pages(*ret_db, e);
     return snapshot_store_open(&dc, ret_db, ret_m, e);
 }
 
@@ -33,19 +37,19 @@ static int check_store(const struct util_conf *c, struct err *e)
     struct db *db = NULL;
     struct mvcc *m = NULL;
     MDB_txn *view = NULL;
-    int r = open_store(c->data_dir, &db, &m, e);
+    struct mvcc_view_state state = {0};
+    int r = open_store(c->data_dir, true, &db, &m, e);
 
     if (r == 0)
         r = db_view_begin(db, &view);
     if (r == 0) {
-        r = mvcc_check(db, view, show_progress, NULL, e);
+        r = mvcc_check(db, view, show_progress, NULL, e) ?: mvcc_view_state(db, view, &state, e);
         if (isatty(STDERR_FILENO))
             fputs("\r\033[K", stderr); /* the progress is over: its line goes */
         db_view_end(db, view);
     }
     if (r == 0)
-        printf("store: good, revision %" PRId64 ", %" PRIu64 " keys\n", mvcc_revision(m),
-               mvcc_key_count(m));
+        printf("store: good, revision %" PRId64 ", %" PRIu64 " keys\n", state.rev, state.keys);
     mvcc_free(m);
     db_close(db);
     return r;
@@ -124,7 +128,7 @@ int util_defrag(const struct util_conf *c, int nargs, char **args, struct err *e
 {
     struct db *db = NULL;
     struct mvcc *m = NULL;
-    int r = open_store(c->data_dir, &db, &m, e);
+    int r = open_store(c->data_dir, false, &db, &m, e);
 
     if (r == 0)
         r = db_compact_file(db, e);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 
 #include "base/file.h"
@@ -148,6 +149,23 @@ static void watch_faults(const struct db *db)
     map_fault_watch(db->fd, "liblmdb", said);
 }
 
+/* LMDB reads the roots through its mapping. Pages of our own in their place show it the marked one,
+ * where db_root_settle cannot write. Returns 0 or an errno. */
+static int show_marked_root(struct db *db)
+{
+    const size_t n = 2 * (size_t)db->last.page_bytes;
+    uintptr_t map, end;
+
+    if (!map_find(db->fd, &map, &end))
+        return ENOTSUP;
+    uint8_t *roots =
+        mmap((void *)map, n, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_FIXED, db->fd, 0);
+    if (roots == MAP_FAILED)
+        return errno;
+    db_root_lay_over(&db->last, roots, n, 0);
+    return 0;
+}
+
 int db_env_make(struct db *db, unsigned more_flags)
 {
     unsigned flags =
@@ -164,7 +182,8 @@ int db_env_make(struct db *db, unsigned more_flags)
         !(rc = mdb_env_open(db->env, db->path, flags, 0600)) &&
         !(rc = mdb_env_get_fd(db->env, &db->fd))) {
         watch_faults(db);
-        rc = free_list_check(db->env);
+        rc = (flags & MDB_RDONLY) && db->mark.n ? show_marked_root(db) : 0;
+        rc = rc ? rc : free_list_check(db->env);
         rc = rc ? rc : open_tables(db, flags & MDB_RDONLY);
     }
     return rc;
@@ -305,6 +324,31 @@ int db_open_copy(const char *path, struct db **ret, struct err *e)
     }
     *ret = db;
     return 0;
+}
+
+int db_open_read_only(const char *path, struct db **ret, struct err *e)
+{
+    const struct db_conf conf = {.path = path, .map_bytes = DB_MAP_DISK};
+    struct db *db = *ret = db_new(&conf, db_map_bytes(&conf));
+    cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
+    struct db_root_page pages[2];
+
+    if (fd < 0)
+        return err_set(e, -errno, "open '%s'", path);
+    int r = db_look(path, e) ?: db_mark_open_read_only(db->mark_path, &db->mark_fd, e);
+    if (r < 0)
+        return r;
+    r = db_mark_read(db->mark_fd, &db->mark);
+    if (r < 0)
+        return err_set(e, r == ERR_KEY_NOT_FOUND ? ERR_DATA_DAMAGED : r, "read '%s'",
+                       db->mark_path);
+    const int slot = db_root_find(fd, path, &db->mark, pages, e);
+    if (slot < 0)
+        return slot;
+    db->last = pages[slot];
+    db->file_bytes = db_copy_bytes(&db->last);
+    const int rc = db_env_make(db, MDB_RDONLY | MDB_NOLOCK);
+    return rc ? err_say(e, db_error(rc), "open database '%s': %s", path, mdb_strerror(rc)) : 0;
 }
 
 void db_close(struct db *db)

@@ -68,6 +68,9 @@ int db_open(const struct db_conf *conf, struct db **ret, struct err *e);
 /* Opens a file that db_copy wrote, where it lies, for views and nothing else. Nobody may write to
  * it meanwhile. 0, ERR_DATA_DAMAGED or a negated errno. */
 int db_open_copy(const char *path, struct db **ret, struct err *e);
+/* Opens a member's file at its marked root, for views and db_check_pages. It writes to no file, and
+ * fails as db_open. The caller closes *ret, also after a failure. */
+int db_open_read_only(const char *path, struct db **ret, struct err *e);
 /* Whether all pages in use have a form that LMDB can write to: reads the whole file. Before the
  * first write to a file that nobody vouches for. 0 or ERR_DATA_DAMAGED. */
 int db_check_pages(struct db *db, struct err *e);

@@ -16,9 +16,9 @@
 #define MARK_CRC   56
 static const uint8_t magic[8] = {'S', 't', 'e', 'a', 'd', 'M', 'k', '1'};
 
-int db_mark_open(const char *path, int *ret_fd, struct err *e)
+static int open_locked(const char *path, int flags, int *ret_fd, struct err *e)
 {
-    cleanup_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    cleanup_close int fd = open(path, flags | O_CLOEXEC, 0600);
 
     if (fd < 0)
         return err_set(e, -errno, "open '%s'", path);
@@ -29,6 +29,16 @@ int db_mark_open(const char *path, int *ret_fd, struct err *e)
         return err_set(e, r, "lock '%s'", path);
     *ret_fd = take_fd(&fd);
     return 0;
+}
+
+int db_mark_open(const char *path, int *ret_fd, struct err *e)
+{
+    return open_locked(path, O_RDWR | O_CREAT, ret_fd, e);
+}
+
+int db_mark_open_read_only(const char *path, int *ret_fd, struct err *e)
+{
+    return open_locked(path, O_RDONLY, ret_fd, e);
 }
 
 static void encode(const struct db_mark *m, uint8_t out[MARK_BYTES])

@@ -27,6 +27,8 @@ struct db_mark {
 
 /* Opens or makes the file (0600) and locks it. ERR_IN_USE when another process holds it. */
 int db_mark_open(const char *path, int *ret_fd, struct err *e);
+/* The same for a file that exists and is only read. */
+int db_mark_open_read_only(const char *path, int *ret_fd, struct err *e);
 /* The newest whole mark: 0, ERR_KEY_NOT_FOUND when there is none, negated errno. */
 int db_mark_read(int fd, struct db_mark *ret);
 /* Whether what is in the file was written by this module, whole or not; or nothing is. */

@@ -163,9 +163,9 @@ static int check_length(int fd, const char *path, const struct db_root_page *p, 
     return 0;
 }
 
-int db_root_settle(int fd, const char *path, const struct db_mark *mark, struct err *e)
+int db_root_find(int fd, const char *path, const struct db_mark *mark, struct db_root_page pages[2],
+                 struct err *e)
 {
-    struct db_root_page pages[2];
     int r = db_root_read(fd, pages);
 
     if (r < 0)
@@ -179,15 +179,22 @@ int db_root_settle(int fd, const char *path, const struct db_mark *mark, struct 
                        path, path, (unsigned long long)mark->roots[0].txnid,
                        (unsigned long long)pages[0].root.txnid,
                        (unsigned long long)pages[1].root.txnid);
+    return check_length(fd, path, &pages[slot], e) ?: slot;
+}
+
+int db_root_settle(int fd, const char *path, const struct db_mark *mark, struct err *e)
+{
+    struct db_root_page pages[2];
+    const int slot = db_root_find(fd, path, mark, pages, e);
+
+    if (slot < 0)
+        return slot;
     const struct db_root_page *good = &pages[slot], *other = &pages[!slot];
-    r = check_length(fd, path, good, e);
-    if (r < 0)
-        return r;
     if (other->ok && other->root.txnid < good->root.txnid)
         return 0;
     if (other->ok && other->root.crc == good->root.crc)
         return 0; /* restored before */
-    r = restore(fd, good, !slot);
+    const int r = restore(fd, good, !slot);
     return r < 0 ? err_set(e, r, "write '%s'", path) : 0;
 }
 

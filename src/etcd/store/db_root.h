@@ -25,6 +25,10 @@ struct db_root_page {
 int db_root_read(int fd, struct db_root_page ret[2]);
 /* The newer of the two, or NULL when none is ok. */
 const struct db_root_page *db_root_newest(const struct db_root_page pages[2]);
+/* Finds the marked root, with the checks and errors of db_root_settle, and writes nothing. Returns
+ * its place in pages. */
+int db_root_find(int fd, const char *path, const struct db_mark *mark, struct db_root_page pages[2],
+                 struct err *e);
 /* Makes a marked root the one LMDB will take, and checks that the file is as long as its pages.
  * ERR_DATA_DAMAGED with advice when the file holds no marked root or is cut. */
 int db_root_settle(int fd, const char *path, const struct db_mark *mark, struct err *e);

@@ -15,8 +15,8 @@ int mvcc_view_state(struct db *db, MDB_txn *view, struct mvcc_view_state *ret, s
 
     if (rc < 0 && rc != ERR_KEY_NOT_FOUND)
         return err_set(e, rc, "read the store's state");
-    *ret = (struct mvcc_view_state){s.rev, s.compact_rev, s.compact_done, s.applied_index,
-                                    s.applied_term};
+    *ret = (struct mvcc_view_state){s.rev,           s.compact_rev,  s.compact_done,
+                                    s.applied_index, s.applied_term, s.keys};
     return 0;
 }
 

@@ -13,6 +13,7 @@ struct mvcc_view_state {
     int64_t compact_rev;  /* reads below it fail; -1: never compacted */
     int64_t compact_done; /* what had to go up to here is gone */
     uint64_t applied_index, applied_term;
+    uint64_t keys; /* See mvcc_key_count. */
 };
 /* 0, or a failure told in e, as of all below. */
 int mvcc_view_state(struct db *db, MDB_txn *view, struct mvcc_view_state *ret, struct err *e);
