@@ -1,5 +1,6 @@
 """Data that fits the quota of upstream's etcd fits ours, and the quota still limits growth."""
 import os
+import random
 import re
 
 import grpc
@@ -42,6 +43,25 @@ def test_a_nearly_full_cluster_takes_writes_after_a_join_and_an_import(new_serve
         for _ in range(batches):
             put_some(api, *shape)
     assert api.Status().dbSize < 5 * QUOTA
+
+
+def puts_that_fit(server, key_bytes, sizes, keys):
+    """With a number of keys, these get many versions."""
+    choose, count = random.Random(1), 0
+    with refused(grpc.StatusCode.RESOURCE_EXHAUSTED):
+        while count < QUOTA // 100:
+            server.api.txn(then=[op_put(b"%0*d" % (key_bytes, i % keys) if keys else choose.randbytes(key_bytes), bytes(choose.choice(sizes)))
+                                 for i in range(count, count + 100)])
+            count += 100
+    return count
+
+
+@needs_peer
+@pytest.mark.slow
+@pytest.mark.parametrize("shape", [(1000, [0], 0), (40, [1930], 200), (40, [4100, 2100, 1500], 0)], ids=str)
+def test_as_many_puts_fit_as_at_upstream(new_server, shape):
+    ours, theirs = (puts_that_fit(new_server(binary=binary, args=ARGS).start(), *shape) for binary in (None, peer_binary()))
+    assert theirs <= ours < 2 * theirs
 
 
 @pytest.mark.slow

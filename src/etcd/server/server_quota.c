@@ -11,7 +11,10 @@
 /* The overhead of our format is exempt up to so many quotas, which is enough for tiny leased keys.
  */
 #define EXEMPT_QUOTAS_MAX 3
-#define MARK_BYTES        4096 /* stay free in the log, for the mark that lets an old segment go */
+/* Random keys make each commit rewrite a small index, whose two earlier copies are not reusable
+ * yet. */
+#define INDEX_COPIES 3
+#define MARK_BYTES   4096 /* stay free in the log, for the mark that lets an old segment go */
 
 /* --- the disk --- */
 
@@ -88,7 +91,7 @@ uint64_t server_quota_used(struct server *s)
     const uint64_t data = in_use - overhead;
     const uint64_t exempt_max = MIN(bytes - data, EXEMPT_QUOTAS_MAX * quota);
 
-    s->quota.exempt_bytes = MAX(s->quota.exempt_bytes, overhead);
+    s->quota.exempt_bytes = MAX(s->quota.exempt_bytes, INDEX_COPIES * overhead);
     s->quota.exempt_bytes = MIN(s->quota.exempt_bytes, exempt_max);
     const uint64_t uncounted = MIN(bytes, s->quota.exempt_bytes + quota / 2);
     return MAX(data, bytes - uncounted);
