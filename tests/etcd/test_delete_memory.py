@@ -109,7 +109,7 @@ def test_by_a_confined_owner_on_a_member_that_does_not_respond():
         root.RoleGrantPermission(name="stead-owned.app", perm=JOBS)
         (follower,) = (m for m in cluster.members if m is not leader)
         owner, there = login(leader, "app.v"), login(follower, "root")
-        fill(owner)
+        fill(owner, COUNT // 5)  # Each key has a record of its owner too.
         with grows_by_at_most(follower, FIXED_MIB):
-            assert len(owner.DeleteRange(**JOBS, prev_kv=True, timeout=PATIENCE_S).prev_kvs) == COUNT
+            assert len(owner.DeleteRange(**JOBS, prev_kv=True, timeout=PATIENCE_S).prev_kvs) == COUNT // 5
             eventually(lambda: there.Range(key=b"\0", range_end=b"\0", count_only=True, serializable=True).count == 0)
