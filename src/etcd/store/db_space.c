@@ -169,8 +169,8 @@ static uint64_t overhead_of(int table, const MDB_stat *st)
         return 0;
     if (table != DB_HISTORY)
         return (st->ms_branch_pages + st->ms_leaf_pages + st->ms_overflow_pages) * st->ms_psize;
-    /* A value of over half a page is rounded up to whole pages, where upstream may lose nothing. */
-    const uint64_t rounding = MIN(st->ms_overflow_pages / 2, st->ms_entries);
+    /* A value of over half a page is rounded up to whole pages. Upstream rounds two together. */
+    const uint64_t rounding = MIN(st->ms_overflow_pages, st->ms_entries) / 2;
     return st->ms_entries * LINK_BYTES + rounding * st->ms_psize;
 }
 
