@@ -19,7 +19,7 @@
 #define SUM_BYTES 32u /* SHA-256 of all before it, the end of every snapshot */
 
 /* One large sync at the end would hold up the log of a member on the same disk. */
-#define WRITE_BACK_BYTES (4u << 20)
+#define WRITE_BACK_BYTES (512u << 10)
 
 #define PROGRESS_NS        NS_PER_S /* until the first line of progress, and between two */
 #define REVISION_CHARS_MAX 64u
