@@ -289,9 +289,11 @@ static bool needs_log(struct transfer *t, uint64_t index)
 
     if (!still_wanted(t) || !raft_member_match(s->raft, t->to, &match, &recent))
         return false;
-    /* What was written during a long transfer takes long to catch up with. */
-    if (match > t->match)
-        t->linger_until_ns = server_now_ns(s) + LINGER_NS;
+    /* What was written during a long transfer takes long to catch up with, and more is written
+     * meanwhile. So the wait begins anew for as long as the member advances and is far behind. */
+    if (db_size(s->db) >= IMAGE_BYTES_MIN && match > t->match && t->match < t->linger_until_index &&
+        match + s->conf->catchup_entries < s->log.last)
+        linger(t);
     t->match = match;
     if (MAX(match, t->meta.index) >= index || server_disk_full(s) ||
         s->stats.wal_bytes - t->log_bytes >= MAX(LOG_HELD_BYTES_MAX, db_size(s->db)))
