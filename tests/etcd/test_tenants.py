@@ -105,6 +105,31 @@ def test_all_quotas_together_leave_room_for_other_keys(etcd):
     assert not etcd.api.Alarm().alarms
 
 
+def test_a_full_outside_quota_spares_prefixes_with_their_own(etcd):
+    for words in ("outside", "vault/", "3kB"), ("prefix", "locks/", "5%"):
+        ctl(etcd)("quota", "set", *words)
+    assert "outside vault/" in refusal(repeat(etcd.api.Put), key=b"in/a", value=VALUE)
+    etcd.api.Put(key=b"locks/a", value=VALUE)
+
+
+def test_an_owner_who_floods_a_shared_prefix_leaves_room_for_the_others(etcd):
+    root = guard(etcd)
+    root.RoleAdd(name="stead-owned.app")
+    for name in "app.v", "app.w":
+        add_user(root, name, "READWRITE")
+    for words in ("prefix", "in/", "2MB"), ("prefix", "large/", "100%"):
+        ctl(etcd, "root")("quota", "set", *words)
+    v, w = login(etcd, "app.v"), login(etcd, "app.w")
+    for size in 100_000, 5000, 0:
+        assert "of 1800000 bytes (for heavy writers)" in refusal(repeat(v.Put), key=b"in/v", value=bytes(size))
+    w.Put(key=b"in/w")
+    for size in 100_000, 500:
+        assert "kept for keys without a quota" in refusal(repeat(root.Put), key=b"large/a", value=bytes(size))
+    w.Put(key=b"in/w", value=VALUE)
+    root.Compact(revision=2, physical=True)
+    v.Put(key=b"in/v")
+
+
 def test_users_under_quotas_cannot_fill_the_store_with_leases():
     with Server(args=(*CHEAP, "--quota-backend-bytes=1024000")) as etcd:
         etcd.start()

@@ -33,7 +33,7 @@ def flood(machine, key, size):
 
 def test_a_worker_uses_up_only_its_share_and_status_tells(site):
     assert limits(site.a)[KUBERNETES] == 20_000_000
-    assert "quota exceeded: prefix /skydns/" in flood(site.w, "/skydns/local/flood", 300_000)
+    assert "quota exceeded: prefix /skydns/" in flood(site.w, "/skydns/local/flood", 170_000)
     assert "'prefix /skydns/' is over 80% used" in site.a.sh("stead status", status=None)
 
 

@@ -2,7 +2,9 @@
 
 #include <inttypes.h>
 
+#include "base/crc32c.h"
 #include "base/utf8.h"
+#include "etcd/apply/owner.h"
 #include "etcd/apply/txn.h"
 #include "etcd/auth/spans.h"
 #include "wire/pb/pb.h"
@@ -111,6 +113,8 @@ void quotas_update(struct quotas *all, const struct auth *a, uint64_t backend_qu
 
 void quotas_deinit(struct quotas *all)
 {
+    for (size_t i = 0; i < all->n; i++)
+        free(all->v[i].owners_bytes);
     free(all->v);
     range_list_deinit(&all->ranges);
 }
@@ -131,7 +135,16 @@ static bool covers(const struct key_quota *q, struct slice user, struct slice ke
     return slice_starts(key, q->spec.name) == (q->spec.kind == QUOTA_PREFIX);
 }
 
+static bool has_prefix_quota(const struct quotas *all, struct slice key)
+{
+    for (size_t i = 0; i < all->n; i++)
+        if (all->v[i].spec.kind == QUOTA_PREFIX && slice_starts(key, all->v[i].spec.name))
+            return true;
+    return false;
+}
+
 struct asking {
+    const struct quotas *all;
     const struct key_quota *quota;
     struct slice user;
     bool keeps_value;
@@ -139,7 +152,8 @@ struct asking {
 
 static uint64_t put_bytes(struct asking *x, const Etcdserverpb__PutRequest *r)
 {
-    if (!covers(x->quota, x->user, pb_slice(r->key)))
+    if (!covers(x->quota, x->user, pb_slice(r->key)) ||
+        (x->quota->spec.kind == QUOTA_OUTSIDE && has_prefix_quota(x->all, pb_slice(r->key))))
         return 0;
     x->keeps_value |= r->ignore_value;
     return usage_of_put(r->key.len, r->value.len);
@@ -160,10 +174,10 @@ static uint64_t txn_bytes(struct asking *x, const Etcdserverpb__TxnRequest *r)
 }
 
 /* A request that keeps a value is charged its whole cost, so that the store is not read again. */
-static uint64_t request_bytes(const struct key_quota *q, const struct admit_request *r,
-                              const struct cost *cost)
+static uint64_t request_bytes(const struct quotas *all, const struct key_quota *q,
+                              const struct admit_request *r, const struct cost *cost)
 {
-    struct asking x = {q, r->who.name};
+    struct asking x = {all, q, r->who.name};
     const void *msg = r->msg;
     const uint64_t bytes =
         r->what == STEADPB__RAFT_REQUEST__REQUEST_PUT ? put_bytes(&x, msg) : txn_bytes(&x, msg);
@@ -180,10 +194,28 @@ static uint64_t bytes_in_flight(struct key_quota *q, uint64_t oldest_id)
     return q->older.bytes + q->newer.bytes;
 }
 
-static int check_limit(const struct admit_ctx *x, struct key_quota *q, uint64_t used)
+static uint64_t *owner_bytes(const struct admit_ctx *x, struct key_quota *q, struct slice owner)
+{
+    if (!q->owners_bytes || q->owners_since != mvcc_compact_revision(x->mvcc)) {
+        free(q->owners_bytes);
+        q->owners_bytes = xcalloc(QUOTAS_RATIONS, sizeof *q->owners_bytes);
+        q->owners_since = mvcc_compact_revision(x->mvcc);
+    }
+    return &q->owners_bytes[crc32c(0, owner.p, owner.n) % QUOTAS_RATIONS];
+}
+
+static bool fits_ration(const struct admit_ctx *x, struct key_quota *q, struct slice owner)
+{
+    return *owner_bytes(x, q, owner) + q->asked_bytes <=
+           quota_limit_bytes(&q->spec, x->quota_bytes) / QUOTAS_RATIONS;
+}
+
+static int check_limit(const struct admit_ctx *x, struct key_quota *q, uint64_t used,
+                       bool beyond_ration)
 {
     static const char *const subjects[] = {"prefix", "everything outside", "user"};
-    const uint64_t limit = quota_limit_bytes(&q->spec, x->quota_bytes);
+    const uint64_t whole = quota_limit_bytes(&q->spec, x->quota_bytes);
+    const uint64_t limit = beyond_ration ? whole / 100 * QUOTAS_PERCENT_BEYOND_RATION : whole;
     const uint64_t in_flight = bytes_in_flight(q, x->values->oldest_id);
 
     if (used + in_flight + q->asked_bytes <= limit)
@@ -192,10 +224,11 @@ static int check_limit(const struct admit_ctx *x, struct key_quota *q, uint64_t 
         return ERR_TOO_MANY_REQUESTS;
     return err_say(&x->quotas->refusal, -EDQUOT,
                    QUOTA_EXCEEDED "%s %.*s uses %" PRIu64 " of %" PRIu64
-                                  " bytes with its history, and this write needs %" PRIu64
+                                  " bytes%s with its history, and this write needs %" PRIu64
                                   "; delete keys and compact, or raise it with 'etcdctl quota set'",
                    subjects[q->spec.kind], (int)utf8_prefix_len(q->spec.name, NAME_SHOWN_MAX),
-                   (const char *)q->spec.name.p, used, limit, q->asked_bytes);
+                   (const char *)q->spec.name.p, used, limit,
+                   beyond_ration ? " (for heavy writers)" : "", q->asked_bytes);
 }
 
 static int check_backend(const struct admit_ctx *x, const struct cost *cost, bool small)
@@ -247,23 +280,29 @@ static int admit_puts(const struct admit_ctx *x, const struct admit_request *req
                       const struct cost *cost)
 {
     struct key_quota *const first = x->quotas->v, *const end = first + x->quotas->n;
+    const struct owner owner = owner_of_user(x->auth, request->who.name);
     bool covered = false, small = false;
     int r = 0;
 
     for (struct key_quota *q = first; r == 0 && q < end; q++) {
-        q->asked_bytes = request_bytes(q, request, cost);
+        q->asked_bytes = request_bytes(x->quotas, q, request, cost);
         uint64_t used = 0;
         covered |= q->asked_bytes != 0;
         if (q->asked_bytes && quotas_used(x->quotas, q, x->mvcc, &used)) {
-            r = check_limit(x, q, used);
-            small |= used + q->asked_bytes < x->quota_bytes / 100;
+            const bool shared = owner.role && q->spec.kind == QUOTA_PREFIX;
+            const bool modest = shared && fits_ration(x, q, owner.name);
+            r = check_limit(x, q, used, shared && owner.confined && !modest);
+            small |= modest || used + q->asked_bytes < x->quota_bytes / 100;
         }
     }
     if (r == 0 && covered)
         r = check_backend(x, cost, small);
-    for (struct key_quota *q = first; r == 0 && q < end; q++)
+    for (struct key_quota *q = first; r == 0 && q < end; q++) {
+        if (q->asked_bytes && owner.role)
+            *owner_bytes(x, q, owner.name) += q->asked_bytes;
         if (q->asked_bytes)
             q->newer = (struct pending_value){x->values->id, q->newer.bytes + q->asked_bytes};
+    }
     return r;
 }
 

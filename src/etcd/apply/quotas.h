@@ -14,6 +14,10 @@
 #define QUOTAS_BACKEND_PERCENT 85
 /* Those under a quota that uses less than 1% go on a little, so locks outlast a large neighbour. */
 #define QUOTAS_BACKEND_PERCENT_SMALL 87
+/* Owners (owner.h) share their prefixes, as a fleet's machines do. Each has a ration of a quota
+ * between two compactions. Within it, a write counts as small. Beyond it, the quota ends early. */
+#define QUOTAS_RATIONS               1024
+#define QUOTAS_PERCENT_BEYOND_RATION 90
 /* Leases have no owner to charge. Users who can write only under quotas get no new lease once the
  * member has one for so many bytes of the backend's quota, which is 524,288 by default. */
 #define QUOTAS_BACKEND_BYTES_PER_LEASE 4096
@@ -35,6 +39,9 @@ struct key_quota {
      * has ended, so the sum may be too high, but not too low. */
     struct pending_value older, newer;
     uint64_t asked_bytes; /* Of the request that is being judged. */
+    /* This is what owners have written through this member, by the hash of their names. */
+    uint64_t *owners_bytes;
+    int64_t owners_since; /* The compacted revision. */
 };
 
 /* It begins zeroed. */
