@@ -79,12 +79,17 @@ static void judge_etcd(struct judge *j)
         judge_add(
             j, j->problems, NULL,
             text_fmt(j->a, "etcd's quota '%s' is over 80%% used", status_clean(j->a, name->text)),
-            "See 'stead etcdctl top'. Delete keys and compact, or raise it with 'stead etcdctl "
-            "quota set'.");
+            "Find the writer with 'stead etcdctl top'. Then compact or raise the quota, as in "
+            "docs/guides/troubleshooting.md, \"When etcd is full\".");
     if (quota && size > quota / 5 * 4 && !alarms->n)
         judge_add(j, j->problems, NULL, "etcd uses over 80% of its quota",
                   "Compact and defragment it, as in docs/guides/troubleshooting.md, \"When etcd is "
                   "full\".");
+    else if (quota && size > quota / 5 * 3 && !alarms->n &&
+             j->in->settings->storage == STORAGE_ETCD)
+        judge_add(j, j->notes, NULL,
+                  "etcd is over 60% full, and vault refuses states and plans at 70%",
+                  "See docs/guides/troubleshooting.md, \"When etcd is full\".");
 }
 
 static void judge_vault(struct judge *j)

@@ -180,6 +180,7 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{[3] = "'warning':'x','agent_problem':'y'"}, HEALTH_DEGRADED, {"work fails: y"}},
         {{ETCD("a", "a", 90000)}, HEALTH_GOOD, {"b, c: etcd is far behind"}},
         {{"'etcd':{'id':'a','leader':'a','size':81,'quota':100}"}, HEALTH_DEGRADED, {"80% of its quota"}},
+        {{"'etcd':{'id':'a','leader':'a','size':61,'quota':100}"}, HEALTH_GOOD, {"refuses states and plans"}},
         {{"'etcd':{'id':'a','leader':'a','full_quotas':['prefix /a/']}"}, HEALTH_DEGRADED, {"prefix /a/"}},
         {{"'etcd':{'id':'a','leader':'a','size':99,'alarms':['NOSPACE']},'problems':['etcd has an alarm: NOSPACE']"},
          HEALTH_DEGRADED, {"1 ALARM", "defragment"}},
