@@ -203,6 +203,7 @@ void raft_status(const struct raft *r, struct raft_status *ret)
         .commit = r->hs.commit,
         .applied = r->applied,
         .pending_bytes = r->pending_bytes,
+        .committed_bytes = r->log.bytes - r->pending_bytes,
         .transferee = r->transferee,
     };
 }

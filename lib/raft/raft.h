@@ -181,8 +181,9 @@ struct raft_status {
     uint64_t id, leader; /* 0: none */
     enum raft_state state;
     uint64_t term, vote, last, persisted, commit, applied;
-    size_t pending_bytes; /* proposed, not committed */
-    uint64_t transferee;  /* who is to lead next; 0: no transfer */
+    size_t pending_bytes;   /* proposed, not committed */
+    size_t committed_bytes; /* in memory: not yet applied, or in the tail */
+    uint64_t transferee;    /* who is to lead next; 0: no transfer */
 };
 void raft_status(const struct raft *r, struct raft_status *ret);
 /* The term of the entry at index; 0: the log does not have it, or no longer knows. */

@@ -130,6 +130,41 @@ def test_a_leader_whose_disk_has_stalled_is_replaced():
         c.wait_equal()
 
 
+@pytest.mark.slow
+def test_a_leader_outlasts_a_slow_backend_but_not_a_hung_one():
+    with Cluster(3, args=["--election-timeout=1000"]) as c:
+        for m in c.members:
+            m.may_stall()
+        leader, follower = c.start().wait_leader(), c.followers()[0]
+        with leader.stalled("snap/db"):
+            term = follower.api.Put(key=b"a").header.raft_term
+            for _ in range(40):
+                assert follower.api.Put(key=b"a", value=b"x" * 1_000_000).header.raft_term == term
+                time.sleep(0.1)
+            eventually(lambda: follower.api.Status().raftTerm > term, timeout=30)
+            assert "a sync of the backend does not finish" in leader.log
+        c.wait_equal()
+
+
+@pytest.mark.slow
+def test_a_follower_with_a_stalled_backend_stops_logging_when_its_backlog_is_full():
+    with Cluster(2, args=["--election-timeout=2000"]) as c:
+        for m in c.members:
+            m.may_stall()
+        leader = c.start().wait_leader()
+        with c.followers()[0].stalled("snap/db"):
+            for _ in range(64):
+                leader.api.Put(key=b"a", value=b"x" * 1_000_000)
+            for _ in range(40):  # Two checkpoints take up to 25 MB from the backlog.
+                put = leader.api.future("Put", timeout=60, key=b"a", value=b"x" * 1_000_000)
+                deadline = time.monotonic() + 2
+                eventually(lambda: put.done() or time.monotonic() > deadline)
+                if not put.done():
+                    break
+            assert not put.done()
+        put.result()
+
+
 def test_a_member_whose_disk_has_stalled_still_speaks():
     """More than may wait for the store's disk comes at once, and is durable in the log."""
     with Cluster(1, args=["--election-timeout=30000"]) as c:  # requests time out after two of these

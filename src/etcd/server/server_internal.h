@@ -30,7 +30,7 @@
 #define CHECKPOINT_BYTES     (8ULL << 20) /* or after that many bytes of keys and values */
 #define CHECKPOINT_BYTES_MAX (16ULL << 20)
 #define CHECKPOINT_CHANGES_MAX                                                                     \
-    12000 /* past it new log batches wait for the checkpoint under way: a slow disk */
+    12000 /* past it committed entries wait for the checkpoint under way: a slow disk */
 #define CHECKPOINT_IDLE_NS (500 * NS_PER_MS) /* and at the latest this long after a change */
 #define LOG_BYTES_KEPT     (32ULL << 20) /* log written since the last cut: a start reads this much */
 #define SPACE_HEADROOM                                                                             \
@@ -295,7 +295,7 @@ struct comparison {
 struct handover {
     void (*done)(void *ctx); /* NULL if nobody waits. */
     void *ctx;
-    uint64_t began_ns;
+    uint64_t began_ns; /* of the last attempt */
 };
 
 /* server_tick.c: who leads, as last noted. */

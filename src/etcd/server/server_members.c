@@ -222,10 +222,32 @@ static uint64_t next_leader(const struct server *s)
     return best;
 }
 
+/* A leader that applies nothing ends up refusing the writes of all members. It outlasts a slow
+ * sync, but one that takes so many election timeouts may never end. */
+#define HUNG_SYNC_ELECTIONS 20
+
+static void resign_if_hung(struct server *s)
+{
+    if (!server_leads(s) || s->large.aside || list_empty(&s->large.later) ||
+        !db_checkpoint_pending(s->db))
+        return;
+    const uint64_t now_ns = server_now_ns(s);
+    if (now_ns - MAX(s->checkpoint.began_ns, s->lead.handover.began_ns) <
+        HUNG_SYNC_ELECTIONS * s->conf->election_ms * NS_PER_MS)
+        return;
+    const uint64_t to = next_leader(s);
+    if (!to || server_move_leader(s, to) < 0)
+        return;
+    s->lead.handover.began_ns = now_ns;
+    log_warn("etcdserver", "leadership transfer starting", LOG_HEX("transferee-member-id", to),
+             LOG_STR("reason", "a sync of the backend does not finish"));
+}
+
 void server_hand_over_step(struct server *s)
 {
     void (*done)(void *ctx) = s->lead.handover.done;
 
+    resign_if_hung(s);
     if (!done || (server_leads(s) &&
                   server_now_ns(s) - s->lead.handover.began_ns < s->conf->election_ms * NS_PER_MS))
         return;

@@ -7,6 +7,8 @@
 #define FRAME_BUF_KEEP (256u * 1024) /* memory an idle batch keeps */
 #define BURST_MS       2 /* how much later a member may hear what nobody there has asked for */
 #define BURST_SENDS    2 /* within that time are a burst */
+/* Committed entries may take as much memory as uncommitted ones. */
+#define BACKLOG_BYTES_MAX UNCOMMITTED_BYTES_MAX
 
 void server_write_init(struct server *s)
 {
@@ -207,10 +209,21 @@ static void batch_written(struct server *s, struct batch *b)
     server_spare_maybe(s);
 }
 
+/* The log runs ahead of a slow backend, until the entries between them take too much memory. A
+ * leader whose log waits loses its office, which one long apply must not cause. */
+static bool backlog_is_full(const struct server *s)
+{
+    struct raft_status st;
+
+    raft_status(s->raft, &st);
+    return st.committed_bytes > BACKLOG_BYTES_MAX && st.applied < MIN(st.commit, st.persisted) &&
+           (st.state != RAFT_LEADER || server_store_lags(s));
+}
+
 static bool may_write(const struct server *s)
 {
     return !list_empty(&s->log.gathered) && !log_writer_busy(s->writer) && !s->spare.awaited &&
-           !server_store_lags(s);
+           !backlog_is_full(s);
 }
 
 static struct batch *next_batch(struct server *s)
