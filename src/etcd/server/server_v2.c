@@ -131,7 +131,7 @@ static void expire(struct server *s)
 {
     struct v2_request sync = {.method = V2_SYNC};
 
-    if (s->v2.expiring || !server_times_leases(s) || s->stopping)
+    if (s->v2.expiring || !server_times_leases(s) || s->stopping || !server_may_write(s))
         return;
     struct table_reader r = rows_reader(s->mvcc);
     const uint64_t now_ns = server_now_ns(s);
@@ -147,7 +147,7 @@ static void expire(struct server *s)
 void server_v2_tick(struct server *s)
 {
     bool may_write = !s->large.aside && !server_is_installing(s) && !server_store_fills(s);
-    int rc = may_write ? v2_sweep(s->mvcc, SWEEP_ROWS_A_TICK) : 0;
+    int rc = may_write && server_may_write(s) ? v2_sweep(s->mvcc, SWEEP_ROWS_A_TICK) : 0;
 
     if (rc < 0)
         server_die_of_store(s, rc);

@@ -8,6 +8,8 @@
 #define SCAN_LEAVES 16 /* A scan that misses a leaf asks for so many more. */
 /* Of the free list and `meta`, so many pages are kept cached. They list 8 GB of free pages. */
 #define KEPT_PAGES_MAX 4096
+/* Writes of the v2 API have no probes. Its table is mostly small, and kept cached up to 2 MiB. */
+#define KEPT_V2_PAGES_MAX 512
 
 struct tree {
     uint64_t root;
@@ -104,7 +106,7 @@ static bool know_trees(struct db *db, struct page_misses *io)
         return true;
     DB_LOCKED(db);
     db->cache_is_current = true;
-    c->root = db->last;
+    c->root = db->frozen.ok ? db->frozen : db->last;
     c->known = read_trees(c, io) ? KNOWN_TREES : KNOWN_NOTHING;
     return c->known != KNOWN_NOTHING;
 }
@@ -218,12 +220,19 @@ bool db_write_is_cached(struct db *db, struct page_misses *io)
     touch(c, 0, 2, io); /* These hold the two roots. */
     touch_tree(c, c->trees[DB_META].root, 0, &pages_left, io);
     touch_tree(c, get_le64(c->root.raw + FREE_TABLE + TABLE_ROOT), 0, &pages_left, io);
+    touch_tree(c, c->trees[DB_V2].root, 0, &(int64_t){KEPT_V2_PAGES_MAX}, io);
     (void)db_key_is_cached(db, DB_HISTORY, DB_LAST_KEY, DB_REACH_KEY, io);
     (void)db_key_is_cached(db, DB_JOURNAL, DB_LAST_KEY, DB_REACH_KEY, io);
     (void)db_key_is_cached(db, DB_COUNT, SLICE_EMPTY, DB_REACH_KEY, io);
     if (io->count == misses)
         c->known = KNOWN_WRITABLE;
     return io->count == misses;
+}
+
+void db_cache_freeze(struct db *db, bool on)
+{
+    db->frozen = on ? db->last : (struct db_root_page){.ok = false};
+    db->cache_is_current = false;
 }
 
 void db_cache_tick(struct db *db)

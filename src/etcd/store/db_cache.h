@@ -30,10 +30,13 @@ bool db_key_is_cached(struct db *db, enum db_table t, struct slice key, enum db_
                       struct page_misses *io);
 /* LMDB has returned the value, which has not been touched yet. */
 bool db_value_is_cached(struct db *db, struct slice value, struct page_misses *io);
-/* Covers what every write and commit may read: the free list, `meta`, and the ends of the tables
- * that are appended to. It also touches these pages, so that the kernel keeps them. */
+/* Covers what every write and commit may read: the free list, `meta`, a small `v2`, and the ends of
+ * the tables that are appended to. It also touches these pages, so that the kernel keeps them. */
 bool db_write_is_cached(struct db *db, struct page_misses *io);
 
+/* While it is on, the answers are about the commit that is the last one now. The event loop goes on
+ * reading that one when another thread commits. */
+void db_cache_freeze(struct db *db, bool on);
 /* As page_cache_tick. */
 void db_cache_tick(struct db *db);
 /* Returns a new descriptor of the file for page_cache_fetch, or a negated errno. */

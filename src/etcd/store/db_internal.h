@@ -61,6 +61,7 @@ struct db {
     uint64_t released_end; /* of the file, when its new pages were last let go of */
 
     struct db_cache *cache;       /* It is NULL until db_cache.c needs it. */
+    struct db_root_page frozen;   /* See db_cache_freeze. */
     atomic_bool cache_is_current; /* It knows the last commit. */
 
     struct db_defrag *defrag; /* NULL unless one of db_defrag.h is running. */

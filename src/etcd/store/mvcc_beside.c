@@ -61,14 +61,18 @@ int mvcc_freeze(struct mvcc *m, struct mvcc **ret)
 {
     assert(!m->dirty && !db_checkpoint_pending(m->db));
     db_let_go(m->db);
-    return copy_on_view(m, false, ret);
+    const int r = copy_on_view(m, false, ret);
+    db_cache_freeze(m->db, r == 0);
+    return r;
 }
 
 void mvcc_unfreeze(struct mvcc *m, struct mvcc *frozen)
 {
     db_view_end(m->db, frozen->view);
-    if (!frozen->is_snapshot)
+    if (!frozen->is_snapshot) {
         m->nonblocking = frozen->nonblocking;
+        db_cache_freeze(m->db, false);
+    }
     counts_take(&m->counts, &frozen->counts, frozen->counts_before, m->s.rev);
     m->stats.ranges += frozen->stats.ranges - frozen->stats_before.ranges;
     m->stats.walked += frozen->stats.walked - frozen->stats_before.walked;
