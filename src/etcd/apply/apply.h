@@ -55,6 +55,9 @@ int apply_request(struct apply_ctx *x, const Steadpb__RaftRequest *req, Protobuf
 struct owner apply_owner(const struct auth *a, const Steadpb__RaftRequest *req);
 /* Whether that kind of request is applied while a CORRUPT alarm stands. */
 bool apply_runs_when_corrupt(Steadpb__RaftRequest__RequestCase what);
+/* Returns false if the check of the user's rights, which reads the keys of leases and the records
+ * of owners, needs the pages in mvcc_misses. It changes nothing. */
+bool apply_rights_are_cached(const struct apply_ctx *x, const Steadpb__RaftRequest *req);
 /* Whether applying it now would take longer than to write so many keys. Takes less than that, and
  * changes nothing. Afterwards mvcc_misses has the uncached pages that the request needs. While
  * there are any, the result of this function and of the next is only a guess. */

@@ -21,29 +21,47 @@ struct owner apply_owner(const struct auth *a, const Steadpb__RaftRequest *req)
     return owner_of_user(a, who_of(req).name);
 }
 
-int apply_permitted(const struct apply_ctx *x, const Steadpb__RaftRequest *req)
+static int check_rights(const struct rights *rights, const Steadpb__RaftRequest *req)
 {
-    const struct rights rights = {x->auth, x->mvcc, who_of(req), .learns = true, .owner = x->owner};
-    int r;
-
     switch (req->request_case) {
     case CASE(PUT):
-        r = rights_put(&rights, req->put);
-        if (r == 0)
-            rights_note_put(x->auth, req->put);
-        return r;
+        return rights_put(rights, req->put);
     case CASE(DELETE_RANGE):
-        return rights_delete(&rights, req->delete_range);
+        return rights_delete(rights, req->delete_range);
     case CASE(TXN):
-        r = rights_txn(&rights, req->txn);
-        if (r == 0)
-            rights_note_txn(x->auth, req->txn);
-        return r;
+        return rights_txn(rights, req->txn);
     case CASE(LEASE_REVOKE):
-        return rights_lease(&rights, req->lease_revoke->id, AUTH_WRITE);
+        return rights_lease(rights, req->lease_revoke->id, AUTH_WRITE);
     default: /* judged by the member that was asked; users and roles: below */
         return 0;
     }
+}
+
+int apply_permitted(const struct apply_ctx *x, const Steadpb__RaftRequest *req)
+{
+    const struct rights rights = {x->auth, x->mvcc, who_of(req), .learns = true, .owner = x->owner};
+    const int r = check_rights(&rights, req);
+
+    if (r == 0 && req->request_case == CASE(PUT))
+        rights_note_put(x->auth, req->put);
+    if (r == 0 && req->request_case == CASE(TXN))
+        rights_note_txn(x->auth, req->txn);
+    return r;
+}
+
+/* About 5 ms. The check of a lease with more keys than these steps reach may wait for the disk. */
+#define PROBE_STEPS 50000
+
+bool apply_rights_are_cached(const struct apply_ctx *x, const Steadpb__RaftRequest *req)
+{
+    if (!auth_enabled(x->auth))
+        return true;
+    const struct rights rights = {x->auth, x->mvcc, who_of(req),
+                                  .owner = apply_owner(x->auth, req)};
+    mvcc_allow(x->mvcc, PROBE_STEPS);
+    (void)check_rights(&rights, req);
+    mvcc_allow_all(x->mvcc, false);
+    return mvcc_misses(x->mvcc)->n == 0;
 }
 
 bool apply_speaks_3_4(const struct cluster *c)
