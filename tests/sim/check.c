@@ -78,6 +78,7 @@ void check_node(struct node *n)
     if (alarm_stands(server_alarms(n->server), ETCDSERVERPB__ALARM_TYPE__CORRUPT))
         life_fail(n->life, "the alarm CORRUPT stands at %s", n->name);
     check_state(n);
+    steady_check(n, &st);
 }
 
 struct probe {
@@ -174,8 +175,9 @@ static bool is_equal(struct node *n, uint64_t newest, bool must)
         life_fail(l, "%s keeps leases that nobody renews", n->name);
     if (must && v2_tree_expiring(n))
         life_fail(l, "%s keeps nodes of the v2 API that have expired", n->name);
-    return node_runs(n) && index == newest && !mvcc_expanding(n->server->mvcc) &&
-           !lease_count(n->server->leases) && !v2_tree_expiring(n);
+    return node_runs(n) && !box_backend_is_busy(n->box) && index == newest &&
+           !mvcc_expanding(n->server->mvcc) && !lease_count(n->server->leases) &&
+           !v2_tree_expiring(n);
 }
 
 bool check_equal(struct life *l, bool must)
@@ -196,10 +198,8 @@ bool check_equal(struct life *l, bool must)
             return false;
         if (!must)
             continue;
-        disk_use(n->disk);
         full_disks_check(n);
         server_checkpoint_now(n->server);
-        disk_use(NULL);
         check_hash(n);
     }
     return true;

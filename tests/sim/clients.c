@@ -164,6 +164,7 @@ static void on_read(struct read_wait *w, int code)
     struct mvcc_kv kv;
     char key[16];
 
+    disk_use(NULL); /* This is no handler of the server's. bulk.c reads through those. */
     if (code == 0 && is_v2(a->life, op)) {
         r.value = read_v2(a, op->key);
     } else if (code == 0) {
@@ -174,6 +175,7 @@ static void on_read(struct read_wait *w, int code)
         else if (found != ERR_KEY_NOT_FOUND)
             life_fail(a->life, "%s cannot read: %s", a->node->name, err_text(found));
     }
+    disk_use(a->node->disk);
     answer(a, r);
 }
 

@@ -38,6 +38,13 @@ static struct disk *current;
 void disk_use(struct disk *d)
 {
     current = d;
+    if (d)
+        page_cache_end_inspection();
+}
+
+struct node *disk_user(void)
+{
+    return current ? current->node : NULL;
 }
 
 /* Does not return when the power goes. */
@@ -187,9 +194,21 @@ static void keep_image(struct disk *d, int fd)
 
 static int sync_file(int fd)
 {
-    if (current && !sync_dir(current, fd) && is_store(fd))
-        keep_image(current, fd);
+    struct disk *d = current;
+
+    if (!d || sync_dir(d, fd) || !is_store(fd))
+        return 0;
+    disk_use(NULL);
+    keep_image(d, fd);
+    disk_use(d);
+    box_sync_backend(d->node->box);
     return 0;
+}
+
+/* A life makes too few changes to reach the limits at which a backend counts as lagging. */
+WRAP(uint64_t, db_changes, const struct db *db)
+{
+    return __real_db_changes(db) * (1 + (current ? current->life->weather.change_weight : 0));
 }
 
 /* A full disk still confirms the room that it has promised before. */

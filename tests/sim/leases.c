@@ -1,10 +1,12 @@
 /* Clients that hold leases: none may end before the time that was promised last, and those that
- * nobody renews do end. */
+ * nobody renews do end. In a steady cluster, a renewal counts once it is sent. */
 #include "life.h"
 
 #include "etcd/api/fake_etcd.h"
 
 #define LOOK_NS (50 * NS_PER_MS)
+/* In a steady cluster, a renewal has reached the leader and has its response after so long. */
+#define RENEWAL_NS (300 * NS_PER_MS)
 
 struct lease_ask {
     struct life *life;
@@ -67,6 +69,26 @@ static void on_ask(struct life *l, struct event *e)
     server_turn(s);
 }
 
+/* A renewal that is sent before then is in time. */
+static uint64_t due_at(const struct held_lease *h)
+{
+    return h->sent_at + (uint64_t)h->ttl_s * NS_PER_S - RENEWAL_NS;
+}
+
+static void note_sent(struct life *l, struct held_lease *h)
+{
+    const bool confirmed = h->safe_until == due_at(h) + RENEWAL_NS;
+
+    /* The first renewal may wait until the leader has applied the grant. */
+    h->punctual = confirmed && h->sent_at != h->granted_at && steady_since(l, h->sent_at) &&
+                  l->now < due_at(h);
+    if (l->now >= due_at(h))
+        return;
+    if (confirmed)
+        h->confirmed_at = h->sent_at;
+    h->sent_at = l->now;
+}
+
 /* At any member, and mostly on the stream that it has, without waiting for earlier answers. */
 static void renew(struct life *l, struct held_lease *h, struct node *n)
 {
@@ -78,6 +100,7 @@ static void renew(struct life *l, struct held_lease *h, struct node *n)
     }
     if (!node_runs(h->stream.node))
         return;
+    note_sent(l, h);
     m.id = h->id;
     h->asked_at[h->nasked++] = l->now;
     stream_send(&h->stream, &m.base);
@@ -101,8 +124,11 @@ static void on_hold(struct life *l, struct event *e)
         return;
     if (!h->granted || l->now > h->safe_until + (uint64_t)h->ttl_s * NS_PER_S || chance(l, 10)) {
         stream_close(&h->stream);
-        *h = (struct held_lease){
-            .id = (int64_t)++l->numbers, .ttl_s = (int64_t)between(l, 2, 8), .safe_until = l->now};
+        *h = (struct held_lease){.id = (int64_t)++l->numbers,
+                                 .ttl_s = (int64_t)between(l, 2, 8),
+                                 .safe_until = l->now,
+                                 .granted_at = l->now,
+                                 .sent_at = l->now};
     }
     if (n && h->granted) {
         renew(l, h, n);
@@ -120,6 +146,8 @@ static void check_over(struct life *l, const struct node *n, const struct held_l
     if (l->now + (uint64_t)h->ttl_s * NS_PER_S / 100 < h->safe_until)
         life_fail(l, "lease %" PRId64 " of %" PRId64 " s ended %.3f s early at %s", h->id, h->ttl_s,
                   (double)(h->safe_until - l->now) / 1e9, n->name);
+    if (steady_since(l, h->confirmed_at) && l->now < due_at(h))
+        life_fail(l, "lease %" PRId64 " has expired at %s without a cause", h->id, n->name);
 }
 
 /* The member is back at once, while the time that it has promised still runs. */
@@ -167,6 +195,10 @@ static void on_look(struct life *l, struct event *e)
     for (struct held_lease *h = l->leases; h < l->leases + ARRAY_LEN(l->leases); h++) {
         if (h->stream.call && h->stream.node->busy_until <= l->now)
             hear(l, h);
+        if (h->punctual && h->nasked && steady_since(l, h->sent_at) &&
+            l->now > h->sent_at + RENEWAL_NS)
+            life_fail(l, "a renewal of lease %" PRId64 " waits at %s without a cause", h->id,
+                      h->stream.node->name);
         for (size_t k = 0; k < NODES_MAX; k++)
             if (h->granted && node_runs(&l->nodes[k]))
                 look_at(l, &l->nodes[k], h);
@@ -176,7 +208,8 @@ static void on_look(struct life *l, struct event *e)
 
 void leases_start(struct life *l)
 {
-    size_t n = rng_below(&l->rng, ARRAY_LEN(l->leases) + 1);
+    size_t n =
+        l->weather.steady ? ARRAY_LEN(l->leases) : rng_below(&l->rng, ARRAY_LEN(l->leases) + 1);
 
     for (size_t i = 0; i < n; i++)
         event_add(l, l->now + between(l, 1000, 3000) * NS_PER_MS, on_hold, NULL)->a = i;

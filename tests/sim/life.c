@@ -190,6 +190,40 @@ static void fit_weather(struct life *l, size_t members)
     }
 }
 
+/* A steady life keeps what its clients do, and of the faults only a few reboots and transfers. */
+static void make_steady(struct life *l)
+{
+    const struct weather w = l->weather;
+
+    l->weather = (struct weather){.steady = true,
+                                  .delay_ms = MIN(w.delay_ms, 2u),
+                                  .disk_us = w.disk_us,
+                                  .storm = 1000,
+                                  .crash = w.crash % 3,
+                                  .transfer = w.transfer % 3,
+                                  .restart = 600,
+                                  .compact = w.compact,
+                                  .sweep = w.sweep,
+                                  .think_ms = w.think_ms,
+                                  .segment_bytes = 65536,
+                                  .late_renewals = w.late_renewals,
+                                  .users = w.users,
+                                  .v2 = w.v2};
+}
+
+static void draw_data_path(struct life *l)
+{
+    struct weather *w = &l->weather;
+
+    w->evict = chance(l, 700) ? between(l, 2, 60) : 0;
+    w->read_us = chance(l, 700) ? 1000 : 20000;
+    w->read_stall = chance(l, 500) ? between(l, 1, 50) : 0;
+    w->sync_stall = chance(l, 600) ? between(l, 1, 60) : 0;
+    w->apply_stall = chance(l, 600) ? between(l, 10, 300) : 0;
+    w->change_weight = chance(l, 500) ? between(l, 20, 300) : 0;
+    w->bulk_ms = chance(l, 600) ? between(l, 100, 600) : 0;
+}
+
 static void set_cut(struct life *l, size_t from, size_t to, bool cut)
 {
     if (l->cut[from][to] != cut)
@@ -264,7 +298,7 @@ static void storm(struct life *l)
         life_trace(l, "the disk of %s is %s", n->name,
                    n->disk->full ? "full" : "not full any more");
     }
-    n->slowness = chance(l, 5) ? between(l, 1, 20) : n->slowness;
+    n->slowness = !w->steady && chance(l, 5) ? between(l, 1, 20) : n->slowness;
 }
 
 static void on_weather(struct life *l, struct event *e)
@@ -327,7 +361,7 @@ static void wait_until_equal(struct life *l)
     l->quiet = true;
     for (uint64_t since = l->now; l->now < end && l->now - since < EQUAL_NS;) {
         run_until(l, l->now + WEATHER_NS);
-        if (!check_equal(l, false) || applied != l->nstates)
+        if (!check_equal(l, false) || applied != l->nstates || !list_empty(&l->listings))
             since = l->now;
         applied = l->nstates;
     }
@@ -341,6 +375,12 @@ void life_run(struct life *l, uint64_t seconds)
     draw_weather(l);
     size_t n = sizes[rng_below(&l->rng, ARRAY_LEN(sizes))];
     fit_weather(l, n);
+    if (l->seed % 4 == 0)
+        make_steady(l);
+    if (l->seed % 4 == 0 || l->seed % 8 == 7)
+        draw_data_path(l);
+    page_cache_start(l);
+    list_init(&l->listings);
     if (file_make_dirs(AT_FDCWD, l->dir, 0700) < 0)
         life_fail(l, "the simulation cannot make %s", l->dir);
     for (size_t i = 0; i < NODES_MAX; i++) {
@@ -356,11 +396,14 @@ void life_run(struct life *l, uint64_t seconds)
     users_start(l);
     v2_tree_start(l);
     full_disks_start(l);
+    bulk_start(l);
+    steady_start(l);
     run_until(l, seconds * NS_PER_S);
     clear_up(l);
     wait_for_progress(l);
     wait_until_equal(l);
     check_equal(l, true);
     watchers_check(l);
+    bulk_check(l);
     clients_check(l);
 }

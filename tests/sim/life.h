@@ -28,6 +28,12 @@
 #define SIM_MS       NS_PER_MS
 #define SIM_EPOCH_NS (1700000000ULL * NS_PER_S) /* No wall clock starts before this. */
 
+/* Defines what the server calls instead of a function that meson.build lists. */
+#define WRAP(type, name, ...)                                                                      \
+    type __real_##name(__VA_ARGS__);                                                               \
+    type __wrap_##name(__VA_ARGS__);                                                               \
+    type __wrap_##name(__VA_ARGS__)
+
 struct life;
 struct node;
 
@@ -85,6 +91,7 @@ struct node {
     uint64_t vote_term, vote;  /* as it told others last */
     uint64_t holds_jobs_until; /* Jobs begun before then wait for the snapshot after its lag. */
     unsigned queries_to_lose;  /* So many of its next queries are lost. */
+    uint64_t log_moved_at;     /* steady.c: nothing waited for an idle log then. */
     enum snapshot_stage stage;
     int64_t skew_ppm;
     uint64_t skew_ns, wall_ns, slowness;
@@ -117,6 +124,12 @@ struct weather {
     unsigned changes_left; /* so that lives end with any set of members */
     unsigned think_ms;     /* of clients between two operations, at most */
     unsigned segment_bytes;
+    unsigned evict;   /* of pages from a member's cache, for each tick */
+    unsigned read_us; /* A read of the backend takes at most so long, unless it stalls. */
+    unsigned read_stall, sync_stall, apply_stall; /* for each job that does so with the backend */
+    unsigned change_weight; /* A change of the backend counts as so many more. */
+    unsigned bulk_ms;       /* between two requests of bulk.c, at most; 0: none */
+    bool steady;            /* See steady.c. */
     enum snapshot_stage aimed_at;
     bool copies_on_write; /* a full disk refuses writes to room that was reserved */
     bool stays_full;      /* a full disk stays so until the faults end */
@@ -130,7 +143,7 @@ struct weather {
 struct counts {
     atomic_uint_least64_t operations, unanswered, elections, crashes, torn, snapshots, changes,
         applied, compactions, transfers, watched, names, renewals, replaced, revoked, v2_writes,
-        refused, sum; /* sum: of what all lives drew */
+        refused, disk_reads, loop_reads, steady_ms, sum; /* sum: of what all lives drew */
 };
 
 struct life {
@@ -172,7 +185,14 @@ struct life {
     } *acks;
     size_t nacks, acks_cap;
 
-    struct users *users; /* users.c */
+    struct users *users;  /* users.c */
+    struct list listings; /* bulk.c */
+
+    /* steady.c */
+    struct {
+        uint64_t leader, term, agreed_at; /* No member has known another since then. */
+        uint64_t settled_at;              /* 0: an election would have a cause. */
+    } steady;
 
     /* full_disks.c: the numbers of its keys */
     uint64_t filler; /* written last */
@@ -184,6 +204,9 @@ struct life {
         int64_t id, ttl_s;
         bool granted;
         uint64_t safe_until;
+        uint64_t sent_at; /* of the grant, or of the last renewal while all were in time */
+        uint64_t granted_at, confirmed_at; /* The first sent_at, and the last that was answered. */
+        bool punctual;            /* The last renewal was in time, and all earlier ones answered. */
         uint64_t lapsed_at;       /* when a response last found that no promise held any more */
         unsigned seen[NODES_MAX]; /* in which start of each member */
         struct stream stream;
@@ -258,6 +281,30 @@ struct machine *box_new(struct node *n);
 struct node *box_node(struct machine *m);
 bool box_run_one(struct box *b);       /* of what is at work; false: nothing is */
 void box_wait_for_disk(struct box *b); /* the thread that runs now, as long as a sync takes */
+/* The thread that runs now waits for the backend's disk. */
+void box_read_page(struct box *b, size_t page);
+void box_sync_backend(struct box *b);
+bool box_backend_is_busy(struct box *b); /* A job waits for that disk. */
+
+/* page_cache.c */
+void page_cache_start(struct life *l);
+void page_cache_evict(struct node *n, unsigned in_1000);
+void page_cache_end_inspection(void); /* What checks have read is absent again. */
+
+/* check_loop.c: the event loop reads this page from the disk, which fails the life unless the place
+ * is an accepted one. */
+void check_loop_read(struct node *n, size_t page);
+
+/* steady.c */
+void steady_start(struct life *l);
+void steady_disturb(struct life *l); /* Something has happened that may cause an election. */
+bool steady_since(const struct life *l, uint64_t at); /* Only the data path has had faults. */
+void steady_check(struct node *n, const struct raft_status *st);
+
+/* bulk.c */
+void bulk_start(struct life *l);
+void bulk_leave(const struct node *n); /* as streams_leave */
+void bulk_check(struct life *l);       /* at the end */
 
 /* network_sim.c */
 extern const struct network network_sim;
@@ -281,6 +328,8 @@ void question_cancel(struct peers_question *q);
 struct disk *disk_new(struct node *n);
 /* From now on files are touched by the member that lives on d. */
 void disk_use(struct disk *d);
+/* NULL: the simulation itself, whose reads take no time and cache no page. */
+struct node *disk_user(void);
 /* What is left of the file behind fd after a power cut, to the new file `to` on the disk next. */
 void disk_copy_file(struct disk *d, struct disk *next, int fd, const char *to);
 ino_t disk_file_of(int fd);

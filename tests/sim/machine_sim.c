@@ -2,13 +2,16 @@
  * done at some later moment, in the same thread. */
 #include "life.h"
 
+#define STALL_MS_MAX 5000 /* of the backend: five election timeouts */
+
 /* Something given to another thread. */
 struct job {
     struct list link;
     struct box *box;
     struct work *work;
     uint64_t held_until; /* It waits so long, unless a snapshot is accepted first. */
-    bool ran;
+    uint64_t backend_ns; /* It has waited so long for the backend, and ends that much later. */
+    bool pooled, has_thread, ran, has_read;
 };
 
 /* What one start of a member lives on. It stays when that has crashed: nobody comes back to it. */
@@ -18,7 +21,9 @@ struct box {
     struct life *life;
     uint64_t wakes[WAKES]; /* counts changes: an older wish is no wish */
     uint64_t every_ms[WAKES];
-    struct list jobs; /* oldest first */
+    struct list jobs;           /* oldest first */
+    struct job *running;        /* NULL: the event loop runs. */
+    unsigned long idle_threads; /* of the pool */
 };
 
 /* --- time --- */
@@ -54,6 +59,9 @@ static void on_wake(struct life *l, struct event *e)
         return;
     if (what != WAKE_SOON)
         wish(b, what);
+    /* The server may rely on a cached page until its next tick. */
+    if (what == WAKE_TICK && !l->calm && l->weather.evict && chance(l, l->weather.evict))
+        page_cache_evict(e->node, chance(l, 300) ? 1000 : (unsigned)between(l, 20, 700));
     b->m.woken(b->m.ctx, what);
 }
 
@@ -79,24 +87,89 @@ static void wake(struct machine *m, enum wake what, uint64_t every_ms)
         wish(b, what);
 }
 
+/* --- the backend's disk --- */
+
+static uint64_t stall_ns(struct box *b, unsigned in_1000, const char *what)
+{
+    struct life *l = b->life;
+
+    if (l->calm || !in_1000 || !chance(l, in_1000))
+        return 0;
+    const uint64_t ms = between(l, 100, STALL_MS_MAX);
+    life_trace(l, "%s of %s stalls for %" PRIu64 " ms", what, b->node->name, ms);
+    return ms * NS_PER_MS;
+}
+
+void box_read_page(struct box *b, size_t page)
+{
+    struct life *l = b->life;
+    struct job *j = b->running;
+
+    if (!j && b->node->up)
+        check_loop_read(b->node, page);
+    if (!j)
+        return;
+    l->counts->disk_reads++;
+    j->backend_ns += between(l, 50, l->calm ? 100 : l->weather.read_us) * NS_PER_US;
+    if (!j->has_read)
+        j->backend_ns += stall_ns(b, l->weather.read_stall, "a read");
+    j->has_read = true;
+}
+
+void box_sync_backend(struct box *b)
+{
+    const uint64_t ns = b->node->up ? stall_ns(b, b->life->weather.sync_stall, "a sync") : 0;
+
+    if (b->running)
+        b->running->backend_ns += ns;
+    else
+        b->node->busy_until = node_now(b->node) + ns;
+}
+
+bool box_backend_is_busy(struct box *b)
+{
+    list_for_each (it, &b->jobs)
+        if (container_of(it, struct job, link)->backend_ns)
+            return true;
+    return false;
+}
+
 /* --- other threads --- */
+
+static uint64_t applied_at(const struct node *n)
+{
+    uint64_t index = 0, term;
+
+    if (n->up)
+        mvcc_applied(server_written_mvcc(n->server), &index, &term);
+    return index;
+}
 
 /* The time that it takes is not the loop's. */
 static void run_job(struct job *j)
 {
     struct node *n = j->box->node;
     uint64_t busy_until = n->busy_until;
+    const uint64_t applied = applied_at(n);
 
     j->ran = true;
+    j->box->running = j;
     j->work->run(j->work);
+    j->box->running = NULL;
+    if (applied_at(n) != applied)
+        j->backend_ns += stall_ns(j->box, n->life->weather.apply_stall, "an apply");
     n->busy_until = busy_until;
 }
+
+static void give_threads(struct box *b);
 
 static void end_job(struct job *j)
 {
     struct work *w = j->work;
 
     list_del(&j->link);
+    j->box->idle_threads += j->pooled && j->has_thread;
+    give_threads(j->box);
     free(j);
     w->done(w);
 }
@@ -130,7 +203,8 @@ static void on_run(struct life *l, struct event *e)
     }
     if (!j->ran)
         run_job(j);
-    event_add(l, l->now + between(l, 1, 200) * NS_PER_US, on_done, e->node)->a = e->a;
+    event_add(l, l->now + j->backend_ns + between(l, 1, 200) * NS_PER_US, on_done, e->node)->a =
+        e->a;
 }
 
 static uint64_t takes_ns(struct box *b)
@@ -142,6 +216,19 @@ static uint64_t takes_ns(struct box *b)
     return between(l, 20, l->weather.disk_us) * b->node->slowness * NS_PER_US;
 }
 
+/* As in libuv's pool, the oldest job gets the next free thread. */
+static void give_threads(struct box *b)
+{
+    list_for_each (it, &b->jobs) {
+        struct job *j = container_of(it, struct job, link);
+        if (j->has_thread || (j->pooled && !b->idle_threads))
+            continue;
+        j->has_thread = true;
+        b->idle_threads -= j->pooled;
+        event_add(b->life, b->life->now + takes_ns(b), on_run, b->node)->a = (uintptr_t)it;
+    }
+}
+
 static void work(struct machine *m, struct work *w, enum work_kind kind)
 {
     struct box *b = container_of(m, struct box, m);
@@ -149,10 +236,11 @@ static void work(struct machine *m, struct work *w, enum work_kind kind)
 
     j->box = b;
     j->work = w;
+    j->pooled = kind != WORK_LOG;
     if (b->life->now < b->node->holds_jobs_until)
         j->held_until = b->node->lags_until + 3 * NS_PER_S;
     list_add_tail(&b->jobs, &j->link);
-    event_add(b->life, b->life->now + takes_ns(b), on_run, b->node)->a = (uintptr_t)&j->link;
+    give_threads(b);
 }
 
 bool box_run_one(struct box *b)
@@ -206,12 +294,15 @@ struct machine *box_new(struct node *n)
     b->node = n;
     b->life = n->life;
     list_init(&b->jobs);
+    b->idle_threads = strtoul(SERVER_POOL_THREADS, NULL, 10);
     b->m = (struct machine){.clock = {mono_ns, wall_ns, b},
                             .random = random_u64,
                             .wal = &n->disk->wal,
                             .frame_bytes = n->disk->wal.segment_bytes / 4,
-                            .large_keys = 2,
-                            .memtable_bytes = n->place % 2 ? 200 : 0,
+                            .large_keys = n->life->weather.bulk_ms && n->place != 2 ? 30 : 2,
+                            .memtable_bytes = n->place % 2               ? 200
+                                              : n->life->weather.bulk_ms ? 20000
+                                                                         : 0,
                             .network = &network_sim,
                             .wake = wake,
                             .work = work,

@@ -202,7 +202,9 @@ static void open_member(struct life *l, struct event *event)
     }
     if (r < 0)
         life_fail(l, "%s does not start: %s", n->name, e.msg);
+    page_cache_evict(n, 1000); /* The server must not rely on what its start happened to read. */
     n->up = true;
+    n->log_moved_at = node_now(n);
     touch_links(n);
     server_when_left(n->server, on_left, n);
     server_start(n->server, NULL, on_ready, n);
@@ -226,6 +228,7 @@ void node_stop(struct node *n)
 {
     life_trace(n->life, "%s stops", n->name);
     streams_leave(n);
+    bulk_leave(n);
     disk_use(n->disk);
     n->up = false;
     server_stop(n->server);
@@ -242,6 +245,7 @@ void node_crash(struct node *n)
 
     life_trace(l, "%s crashes", n->name);
     l->counts->crashes++;
+    steady_disturb(l);
     n->up = false;
     disk_use(NULL);
     n->server = NULL;

@@ -72,9 +72,11 @@ static void transfer(struct life *l, struct node *n)
     const struct node *to = &l->nodes[rng_below(&l->rng, NODES_MAX)];
     int r = server_move_leader(n->server, to->id);
 
-    if (r == 0)
-        life_trace(l, "%s hands over to %s", n->name, to->name);
-    l->counts->transfers += r == 0;
+    if (r < 0)
+        return;
+    life_trace(l, "%s hands over to %s", n->name, to->name);
+    l->counts->transfers++;
+    steady_disturb(l);
 }
 
 /* --- quotas --- */

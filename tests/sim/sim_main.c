@@ -137,10 +137,13 @@ static void print_counts(const struct wish *w, uint64_t lives, const struct coun
            " crashes, %" PRIu64 " lost writes of disks, %" PRIu64 " snapshots, %" PRIu64
            " compactions, %" PRIu64 " changes of members, %" PRIu64 " events for watchers, %" PRIu64
            " lost names of files, %" PRIu64 " renewals, %" PRIu64 " members replaced, %" PRIu64
-           " rights revoked, %" PRIu64 " writes of v2, %" PRIu64 " puts refused for space\n",
+           " rights revoked, %" PRIu64 " writes of v2, %" PRIu64 " puts refused for space, %" PRIu64
+           " reads of cold pages in jobs and %" PRIu64 " on event loops, %" PRIu64
+           " steady seconds\n",
            w->seed, w->seed + lives - 1, c->operations, c->unanswered, c->applied, c->elections,
            c->crashes, c->torn, c->snapshots, c->compactions, c->changes, c->watched, c->names,
-           c->renewals, c->replaced, c->revoked, c->v2_writes, c->refused);
+           c->renewals, c->replaced, c->revoked, c->v2_writes, c->refused, c->disk_reads,
+           c->loop_reads, c->steady_ms / 1000);
 }
 
 /* ret_sum: another one when anything went otherwise. */

@@ -194,34 +194,6 @@ static void on_visited(struct life *l, struct event *e)
     free(v);
 }
 
-static void answer_range(struct grpc_call *c, const ProtobufCMessage *msg)
-{
-    grpc_call_finish(c, GRPC_OK, NULL);
-}
-
-static void range(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
-{
-    api_read(c, msg, false, answer_range);
-}
-
-static void put(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
-{
-    api_propose(c, CASE(PUT), msg);
-}
-
-/* The server's own table cannot be linked here, as it writes into the buffers of a connection. */
-static const struct grpc_method methods[] = {{.path = "/etcdserverpb.KV/Range",
-                                              .request = &etcdserverpb__range_request__descriptor,
-                                              .state_size = sizeof(struct api_state),
-                                              .on_message = range,
-                                              .on_cancel = api_cancel},
-                                             {.path = "/etcdserverpb.KV/Put",
-                                              .request = &etcdserverpb__put_request__descriptor,
-                                              .state_size = sizeof(struct api_state),
-                                              .on_message = put,
-                                              .on_cancel = api_cancel},
-                                             {0}};
-
 static void on_visit(struct life *l, struct event *e)
 {
     struct server *s = e->node->server;
@@ -236,7 +208,9 @@ static void on_visit(struct life *l, struct event *e)
                         .range = ETCDSERVERPB__RANGE_REQUEST__INIT,
                         .put = ETCDSERVERPB__PUT_REQUEST__INIT};
     v->range.key = v->put.key = PB_BYTES(slice_str(foreign ? FOREIGN_KEY : GUEST_KEY));
-    v->call = fake_call(s, methods, methods[v->writes].path);
+    v->put.lease = l->weather.evict && chance(l, 500) ? l->leases[0].id : 0;
+    v->call =
+        fake_call(s, kv_methods, v->writes ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range");
     fake_call_metadata(v->call, "token", g->token);
     const ProtobufCMessage *msg = v->writes ? &v->put.base : &v->range.base;
     /* The gate would catch up before it refuses, so its first refusal proves nothing. */

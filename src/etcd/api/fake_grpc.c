@@ -305,3 +305,24 @@ void grpc_call_fail(struct grpc_call *c, int code)
 {
     end(c, err_grpc(code), err_text(code));
 }
+
+void grpc_call_fail_too_large(struct grpc_call *c, size_t n)
+{
+    end(c, GRPC_RESOURCE_EXHAUSTED, NULL);
+}
+
+bool grpc_call_may_answer(struct grpc_call *c)
+{
+    return true;
+}
+
+int grpc_call_send_room(struct grpc_call *c, size_t n, uint8_t **ret)
+{
+    cleanup_free uint8_t *zeros = xcalloc(1, n + 1);
+    const struct slice part = slice_of(zeros, n);
+
+    assert(!c->discard);
+    grpc_call_send_parts(c, &part, 1);
+    *ret = (uint8_t *)(uintptr_t)c->sent[c->nsent - 1].p;
+    return 0;
+}
