@@ -105,9 +105,31 @@ def watchers(server):
         assert sorted(event.kv.key for event in behind.events(120)) == sorted(KEYS[100:200] + KEYS[100:200:10] * 2)
 
 
-@pytest.mark.parametrize("work", [watchers, gets, lists, puts, transaction, revocation, large_delete, compaction])
+def lock(server):
+    assert server.api.Lock(name=KEYS[3000], lease=LEASE).key == KEYS[3000] + b"/7"
+    assert next(server.api.observe(b"pods/04000")).kv.key == KEYS[4000]
+
+
+@pytest.mark.parametrize("work", [lock, watchers, gets, lists, puts, transaction, revocation, large_delete, compaction])
 def test_other_threads_read_the_disk(cold, work):
     faults, fetches = loop_faults(cold), metric(cold, "stead_page_fetches_total")
     work(cold)
     assert loop_faults(cold) == faults
     assert metric(cold, "stead_page_fetches_total") > fetches
+
+
+def test_a_user_renews_a_lease_whose_keys_are_not_cached(cold):
+    lease = cold.api.LeaseGrant(TTL=600).ID
+    cold.api.Put(key=b"own", value=bytes(50000), lease=lease)
+    for name in "root", "ann":
+        cold.api.UserAdd(name=name, password="secret")
+        cold.api.RoleAdd(name=name)
+        cold.api.UserGrantRole(user=name, role=name)
+    cold.api.RoleGrantPermission(name="ann", perm=dict(permType="WRITE", key=b"own"))
+    cold.api.AuthEnable()
+    cold.stop()
+    evict(cold.start())
+    with cold.api.keep_alive([("token", cold.api.Authenticate(name="ann", password="secret").token)]) as renewals:
+        faults = loop_faults(cold)
+        renewals.send(ID=lease)
+        assert renewals.recv().TTL == 600 and loop_faults(cold) == faults

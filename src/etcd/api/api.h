@@ -40,6 +40,14 @@ typedef int api_reader(struct api_reading *x, const ProtobufCMessage *msg);
  * and of the history. Then a read goes to another thread, and a write into the log. */
 #define API_FETCHES_MAX 10
 
+/* Makes the reads up to mvcc_allow_all fail with -EWOULDBLOCK at an uncached page, unless they have
+ * been tried too often. Call server_await_pages after that failure, and else reset *io_tries. */
+static inline void api_avoid_disk(struct server *s, unsigned *io_tries)
+{
+    if (++*io_tries <= API_FETCHES_MAX)
+        mvcc_allow(server_mvcc(s), UINT64_MAX);
+}
+
 /* This holds the arguments of api_read_store or api_propose during such a wait. */
 struct api_retry {
     struct page_wait wait;

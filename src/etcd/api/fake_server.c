@@ -479,3 +479,8 @@ struct buf *server_encoded_response(struct server *s, const ProtobufCMessage *re
 void server_answer_sent(void *server, struct buf *answer)
 {
 }
+
+bool server_await_pages(struct server *s, struct page_wait *w)
+{
+    return false;
+}

@@ -1,6 +1,7 @@
 #include "etcd/api/gate.h"
 
 #include "election.pb-c.h"
+#include "etcd/api/api.h"
 #include "etcd/api/access.h"
 #include "etcd/api/call_subject.h"
 #include "etcd/apply/txn.h"
@@ -15,6 +16,8 @@
 struct passage {
     struct grpc_call *call;
     struct read_wait read;
+    struct page_wait pages;
+    unsigned tries;              /* So often the next message has waited for pages. */
     struct fair_wait turn;       /* Its run is set once the call has had to wait. */
     bool has_waited;             /* the message that is judged next */
     int wait_result;             /* 0: the member has caught up */
@@ -127,6 +130,34 @@ static int catch_up(struct grpc_call *c)
     return r == 1 ? grpc_call_hold(c, on_gone) : r;
 }
 
+static void on_fetched(struct page_wait *w)
+{
+    grpc_call_resume(container_of(w, struct passage, pages)->call);
+}
+
+static void on_gone_before_fetch(struct grpc_call *c)
+{
+    server_await_pages_cancel(&passage_of(c)->pages);
+}
+
+/* As access_check, or GRPC_HELD while the keys of a lease are fetched for it. */
+static int check_access(struct grpc_call *c, const ProtobufCMessage *msg)
+{
+    struct server *s = grpc_call_app(c);
+    struct passage *p = auth_enabled(server_auth(s)) ? passage_of(c) : NULL;
+
+    if (!p)
+        return access_check(c, msg);
+    api_avoid_disk(s, &p->tries);
+    const int r = access_check(c, msg);
+    mvcc_allow_all(server_mvcc(s), true);
+    p->pages.done = on_fetched;
+    if (r == -EWOULDBLOCK && server_await_pages(s, &p->pages))
+        return grpc_call_hold(c, on_gone_before_fetch);
+    p->tries = 0;
+    return r;
+}
+
 /* --- turns of writes --- */
 
 static bool writes(const ProtobufCMessage *msg)
@@ -195,8 +226,10 @@ static int judge(struct grpc_call *c, const ProtobufCMessage *msg)
     if (reads_locally(msg) && server_read_check(grpc_call_app(c), true) == ERR_CORRUPT)
         return ERR_CORRUPT;
     struct passage *p = *grpc_call_note(c);
-    int r = access_check(c, msg);
+    int r = check_access(c, msg);
 
+    if (r == GRPC_HELD)
+        return r;
     if (p && p->has_waited) {
         p->has_waited = false;
         return r == 0 && access_is_final(c) ? p->wait_result : r;

@@ -1,5 +1,6 @@
 #include "etcd/api/observe.h"
 
+#include "etcd/api/api.h"
 #include "etcd/api/key_txn.h"
 
 enum observe_state { OBSERVE_NONE, OBSERVE_LEADER, OBSERVE_SLOW };
@@ -15,6 +16,8 @@ struct observe {
     uint8_t *leader;          /* its key, in LEADER */
     int64_t seen_rev;         /* events up to it are accounted for */
     int64_t sent_rev;         /* mod_rev of what was sent last: not sent twice */
+    struct page_wait pages;
+    unsigned tries;
 };
 
 static void unwatch(struct observe *o)
@@ -22,6 +25,7 @@ static void unwatch(struct observe *o)
     if (o->watch.on_event)
         watch_hub_remove_local(server_watches(o->server), &o->watch);
     o->watch = (struct watch_local){0};
+    server_await_pages_cancel(&o->pages);
     free(take_ptr(&o->leader));
 }
 
@@ -98,6 +102,11 @@ static void on_event(struct watch_local *w, const struct mvcc_event *ev)
     }
 }
 
+static void on_fetched(struct page_wait *w)
+{
+    look(container_of(w, struct observe, pages));
+}
+
 static void look(struct observe *o)
 {
     struct mvcc *m = server_mvcc(o->server);
@@ -105,7 +114,13 @@ static void look(struct observe *o)
 
     unwatch(o);
     o->seen_rev = mvcc_revision(m);
+    api_avoid_disk(o->server, &o->tries);
     int r = shared_queue_first(o->queue, &kv);
+    mvcc_allow_all(m, true);
+    o->pages.done = on_fetched;
+    if (r == -EWOULDBLOCK && server_await_pages(o->server, &o->pages))
+        return;
+    o->tries = 0;
     if (r == ERR_KEY_NOT_FOUND)
         watch(o, OBSERVE_NONE, o->queue->keys.prefix, o->queue->keys.end);
     else if (r == 0 && send_leader(o, &kv, 0))

@@ -32,6 +32,8 @@ struct turn {
     bool own_lease;
     struct turn_result res;
     struct watch_local own, older; /* in WAIT; older.key.key is owned */
+    struct page_wait pages;
+    unsigned tries;
     uint8_t user[];
 };
 
@@ -53,6 +55,7 @@ static void unwatch_older(struct turn *t)
 static void turn_free(struct turn *t)
 {
     unwatch_older(t);
+    server_await_pages_cancel(&t->pages);
     if (t->own.on_event)
         watch_hub_remove_local(server_watches(t->server), &t->own);
     list_del(&t->link);
@@ -121,8 +124,8 @@ static void on_own_gap(struct watch_local *w)
 {
     struct turn *t = container_of(w, struct turn, own);
 
-    if (check_own(t) == t->q.lost)
-        turn_end(t, t->q.lost);
+    if (!t->pages.fetch)
+        on_older_gap(&t->older);
 }
 
 /* Upstream notices a lost key only when its turn comes; there is nothing to wait for, though. */
@@ -175,10 +178,21 @@ static int wait_look(struct turn *t)
     return 1;
 }
 
+static void on_fetched(struct page_wait *w)
+{
+    wait_tick(container_of(w, struct turn, pages));
+}
+
 static void wait_tick(struct turn *t)
 {
+    api_avoid_disk(t->server, &t->tries);
     int r = wait_look(t);
-
+    mvcc_allow_all(server_mvcc(t->server), true);
+    t->pages.done = on_fetched;
+    if (r == -EWOULDBLOCK && server_await_pages(t->server, &t->pages))
+        r = 1;
+    else
+        t->tries = 0;
     if (r == 1) {
         t->res.waited = true;
         return;

@@ -171,7 +171,7 @@ int mvcc_lease_keys(struct mvcc *m, int64_t id, struct arena *a, struct slice **
     __attribute__((cleanup(close_cursor))) MDB_cursor *c = NULL;
     uint8_t raw[LEASE_ID_BYTES];
     struct slice prefix = lease_id(id, raw), *keys = NULL;
-    size_t n = 0, cap = 0;
+    size_t n = 0, cap = 0, missed = 0;
     MDB_val k = {prefix.n, raw}, v;
 
     if (!r.txn)
@@ -186,10 +186,15 @@ int mvcc_lease_keys(struct mvcc *m, int64_t id, struct arena *a, struct slice **
         if (!mvcc_grow(a, &keys, sizeof *keys, n, 1, &cap))
             return ERR_LIMIT;
         int our = load_key(&r, key, slice_of(v.mv_data, v.mv_size), id, a, &keys[n]);
+        /* The result is lost after a miss, but the next keys' pages can be fetched with it. */
+        if (our == -EWOULDBLOCK && table_misses(&r) && ++missed < PAGE_MISSES_MAX)
+            continue;
         if (our < 0)
             return our;
         n += (size_t)our;
     }
+    if (missed)
+        return -EWOULDBLOCK;
     if (rc && rc != MDB_NOTFOUND)
         return db_error(rc);
     if (n)
