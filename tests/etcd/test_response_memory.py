@@ -161,6 +161,15 @@ def test_a_prompt_compaction_does_not_overtake_a_large_revision(fresh, keep):
     assert [len(e.prev_kv.value) for e in next(client.messages).events] == [MIB] * 10
 
 
+def test_a_prompt_compaction_does_not_overtake_what_the_budget_held_back(fresh, keep):
+    clients = [keep(Client(fresh)).watch() for _ in range(30)]
+    revision = fresh.api.Put(key=b"p/large", value=b"x" * 400000).header.revision
+    fresh.api.Put(key=b"p/small")
+    fresh.api.Compact(revision=fresh.api.Put(key=b"other").header.revision)
+    for client in clients:
+        client.receives(1, 2, revision)
+
+
 def test_a_message_that_cannot_be_finished_lets_the_client_try_again(fresh, keep):
     fill(fresh.api, 10, MIB)
     client = keep(Client(fresh)).watch(prev_kv=True)

@@ -140,6 +140,10 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
             return false;
         }
     }
+    if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_COMPACTION) {
+        watch_hub_flush(s->watches);
+        server_pin_held(s);
+    }
     x.large = x.unanswered = !s->started; /* A start has neither watchers nor clients. */
     int code = apply_request(&x, req, &resp);
     if (apply_is_fatal(code))

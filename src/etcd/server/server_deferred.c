@@ -48,6 +48,15 @@ void server_pin_written(struct server *s, int64_t rev)
         s->steps.pin_expanded_ns = s->steps.expanded_ns;
 }
 
+void server_pin_held(struct server *s)
+{
+    if (s->large.aside)
+        return;
+    const int64_t rev = watch_hub_take_held_rev(s->watches);
+    if (rev && rev > mvcc_compact_revision(s->mvcc))
+        server_pin_written(s, rev);
+}
+
 void server_tombstoned(struct server *s)
 {
     s->stats.long_writes++;
@@ -107,6 +116,7 @@ static void unpin_maybe(struct server *s)
 
 void server_deferred_tick(struct server *s)
 {
+    server_pin_held(s);
     unpin_maybe(s);
     if (is_idle(s) && mvcc_memtable_bytes(s->mvcc) && !server_disk_full(s))
         start_steps(s);

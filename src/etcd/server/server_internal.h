@@ -599,6 +599,8 @@ bool server_may_tombstone(struct server *s, const Steadpb__RaftRequest *req);
 void server_tombstoned(struct server *s);
 /* Keeps a large write that another thread has applied from compaction, while watchers catch up. */
 void server_pin_written(struct server *s, int64_t rev);
+/* Does the same for events that the budget of responses has held back. */
+void server_pin_held(struct server *s);
 void server_deferred_step(struct server *s);
 void server_deferred_tick(struct server *s);
 /* Returns whether entries have to wait until the loop has turned and the expansion has had a step.

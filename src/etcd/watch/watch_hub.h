@@ -80,6 +80,9 @@ bool watch_hub_step(struct watch_hub *h, uint64_t now_ns);
 /* Whether step has something to do at once (something was published, a watcher was made with a
  * start in the past, a stream drained): for the loop to ask once a turn. */
 bool watch_hub_busy(const struct watch_hub *h);
+/* Returns the oldest revision that flushes have held back since the last call for want of room in
+ * the member's budget, or 0. It should be pinned. */
+int64_t watch_hub_take_held_rev(struct watch_hub *h);
 /* Revisions below were compacted: watchers that still need them are canceled with compact_revision.
  */
 void watch_hub_compacted(struct watch_hub *h, int64_t compact_rev);
@@ -111,7 +114,7 @@ struct map *watch_hub_queues(struct watch_hub *h);
 struct watch_hub_stats {
     uint64_t watchers, streams;
     uint64_t slow_watchers;  /* behind */
-    uint64_t held_watchers;  /* A large write has put so many of those behind. */
+    uint64_t held_watchers;  /* A large write or the budget has put so many of those behind. */
     uint64_t pending_events; /* published and not flushed to all, counted per watcher */
     uint64_t events;         /* delivered, counted per watcher */
 };

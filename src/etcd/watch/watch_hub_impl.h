@@ -85,8 +85,8 @@ enum {
     WATCHER_NOTIFY_DUE = 1 << 5, /* no event since the last progress tick */
     WATCHER_FUTURE = 1 << 6,     /* start_rev above the store's: no progress before it is reached */
     WATCHER_BEHIND = 1 << 7,
-    WATCHER_HELD = 1 << 8,  /* A large write has put it behind, so it may read what is pinned. */
-    WATCHER_ALONE = 1 << 9, /* Its next response cannot come from a herd's pass. */
+    WATCHER_HELD = 1 << 8,      /* The member has put it behind, so it may read what is pinned. */
+    WATCHER_ALONE = 1 << 9,     /* Its next response cannot come from a herd's pass. */
     WATCHER_CANCELED = 1 << 10, /* It has given up its id, and only finishes its response. */
 };
 
@@ -276,6 +276,7 @@ struct watch_hub {
     VEC(struct watcher *) herd;
 
     uint64_t nstreams, nwatchers, nbehind, nheld, events;
+    int64_t held_rev; /* See watch_hub_take_held_rev. */
 };
 
 /* watch_hub.c */

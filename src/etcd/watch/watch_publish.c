@@ -185,10 +185,26 @@ static int64_t first_rev(const struct watch_hub *h, const struct watch_touched *
 /* Of a herd it may be behind still. */
 static void fall_behind(struct watcher *w, int64_t next_rev)
 {
-    if (w->flags & WATCHER_BEHIND)
+    struct watch_stream *s = w->stream;
+
+    if (w->flags & WATCHER_BEHIND) {
         w->next_rev = next_rev;
-    else
-        watcher_set_behind(w, next_rev);
+        return;
+    }
+    watcher_set_behind(w, next_rev);
+    /* With so short a queue, the cause is the member's budget rather than a slow client. */
+    if (grpc_call_queued(s->call) < WATCH_QUEUE_MAX / 2) {
+        watcher_set_held(w);
+        s->hub->held_rev = MIN(s->hub->held_rev ?: INT64_MAX, next_rev);
+    }
+}
+
+int64_t watch_hub_take_held_rev(struct watch_hub *h)
+{
+    const int64_t rev = h->held_rev;
+
+    h->held_rev = 0;
+    return rev;
 }
 
 static void flush_watcher(struct flush *f, const struct watch_touched *t)
