@@ -13,7 +13,7 @@ import pytest
 from harness.api import refused
 from harness.ctl import Ctl
 from harness.marks import VERSION, needs_36, needs_ours
-from harness.server import etcd_binary, peer_binary, version_of
+from harness.server import etcd_binary, metric, peer_binary, version_of
 from harness.wait import PATIENCE_S, until
 
 NO_SPACE = "etcdserver: mvcc: database space exceeded"
@@ -127,6 +127,7 @@ def test_defragment_shrinks_and_loses_nothing(fresh):
     before = fresh.api.Status().dbSize
     assert not fresh.api.Defragment().HasField("header")
     assert fresh.api.Status().dbSize < before
+    assert metric(fresh, "etcd_mvcc_db_total_size_in_use_in_bytes") <= metric(fresh, "etcd_mvcc_db_total_size_in_bytes")
     assert fresh.api.Range(key=b"stays").kvs[0].value == b"here"
     fresh.kill()
     fresh.start()

@@ -83,7 +83,7 @@ static void take_values(struct server *s, const struct grpc_methods *methods, st
     v->quota = server_quota_bytes(s);
     v->disk_full = server_disk_full(s);
     v->db_size = server_store_bytes(s);
-    v->db_in_use = db_size_in_use(server_db(s));
+    v->db_in_use = MIN(db_size_in_use(server_db(s)), server_store_bytes(s));
     v->db_overhead = db_format_overhead(server_db(s));
     v->revision = mvcc_revision(server_mvcc(s));
     v->compact_revision = mvcc_compact_revision(server_mvcc(s));
