@@ -10,30 +10,48 @@
 
 const char *const quota_kind_names[QUOTA_KINDS] = {"prefix", "outside", "user"};
 
+/* Appends the leading digits to the number, as far as it has room, and returns their count. */
+static size_t take_digits(struct slice *io, uint64_t *io_number)
+{
+    size_t n = 0;
+
+    for (; n < io->n && io->p[n] >= '0' && io->p[n] <= '9' && *io_number <= QUOTA_BYTES_MAX / 10;
+         n++)
+        *io_number = *io_number * 10 + (uint64_t)(io->p[n] - '0');
+    *io = slice_skip(*io, n);
+    return n;
+}
+
 bool quota_parse_limit(struct slice text, struct quota_spec *io)
 {
     static const struct {
         const char *name;
         uint64_t factor;
-    } units[] = {{"", 1},           {"%", 1},          {"B", 1},
-                 {"kB", 1000},      {"MB", 1000000},   {"GB", 1000000000},
-                 {"KiB", 1U << 10}, {"MiB", 1U << 20}, {"GiB", 1U << 30}};
+    } units[] = {{"B", 1},           {"%", 1},           {"kB", 1000},
+                 {"MB", 1000000},    {"GB", 1000000000}, {"TB", 1000000000000},
+                 {"KiB", 1U << 10},  {"MiB", 1U << 20},  {"GiB", 1U << 30},
+                 {"TiB", 1ULL << 40}};
     uint64_t number = 0;
-    size_t digits = 0;
+    size_t decimals = 0;
 
-    for (; digits < text.n && text.p[digits] >= '0' && text.p[digits] <= '9'; digits++) {
-        if (number > QUOTA_BYTES_MAX / 10)
-            return false;
-        number = number * 10 + (uint64_t)(text.p[digits] - '0');
+    if (!take_digits(&text, &number))
+        return false;
+    if (slice_starts(text, SLICE_LIT("."))) {
+        text = slice_skip(text, 1);
+        decimals = take_digits(&text, &number);
     }
-    for (size_t i = 0; digits && i < ARRAY_LEN(units); i++) {
-        const size_t n = strlen(units[i].name);
-        if (text.n != digits + n ||
-            strncasecmp((const char *)text.p + digits, units[i].name, n) != 0)
+    text = slice_skip(text, slice_starts(text, SLICE_LIT(" ")));
+    /* The first unit that begins with the text counts, so "M" and "Mi" are as in Kubernetes. */
+    for (size_t i = 0; i < ARRAY_LEN(units); i++) {
+        if (text.n > strlen(units[i].name) ||
+            strncasecmp((const char *)text.p, units[i].name, text.n) != 0)
             continue;
         io->percent = units[i].name[0] == '%';
         io->limit = number * units[i].factor;
-        return number <= (io->percent ? 100 : QUOTA_BYTES_MAX / units[i].factor);
+        for (size_t k = 0; k < decimals; k++)
+            io->limit /= 10;
+        return number <= (io->percent ? 100 : QUOTA_BYTES_MAX / units[i].factor) &&
+               (!decimals || units[i].factor > 1);
     }
     return false;
 }

@@ -30,7 +30,7 @@ struct quota_spec {
     bool percent;
 };
 
-/* Sets the limit from a whole number and a unit, as in "5000", "20MB", "1GiB" or "25%". */
+/* Sets the limit from a size or a whole percentage, as in "5000", "1.5 MB", "8Gi" or "25%". */
 bool quota_parse_limit(struct slice text, struct quota_spec *io);
 /* Returns whether the role is a quota. */
 bool quota_parse_role(struct slice role, struct quota_spec *ret);

@@ -165,7 +165,7 @@ static int run_set(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
                          "quota set needs prefix, outside or user, a name in UTF-8, and a limit");
     if (!quota_parse_limit(slice_str(argv[2]), &spec))
         return ctl_error(CTL_BAD_ARGS,
-                         "a limit is a whole number with a unit, such as 500MB, 2GiB or 25%%");
+                         "a limit is a size or a whole percentage, such as 500MB, 1.5GiB or 25%%");
     int code = fetch_quotas(ctl, &response);
     if (code == CTL_OK && spec.kind == QUOTA_USER)
         code = check_user(ctl, argv[1]);

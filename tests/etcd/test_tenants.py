@@ -143,9 +143,14 @@ def test_users_under_quotas_cannot_fill_the_store_with_leases():
 
 
 @pytest.mark.parametrize("words", [("prefix", "", "1"), ("role", "a", "1"), ("user", "nobody", "1"), ("prefix", "a"), *(
-    ("prefix", "a", limit) for limit in ("", "MB", "1.5GB", "101%", "9223372036854775808", "99999999999GiB", "1" * 30))])
+    ("prefix", "a", limit) for limit in ("", "MB", "1.5", "0.5%", "1,5GB", "101%", "9223372036854775808", "99999999999GiB", "1" * 30))])
 def test_a_bad_quota_is_refused(etcd, words):
     assert ctl(etcd).run("quota", "set", *words).stderr.startswith("Error: ") and not etcd.api.RoleList().roles
+
+
+def test_a_limit_may_be_typed_as_it_is_listed_or_as_in_kubernetes(etcd):
+    for text, size in {"8.6 GB": 8600000000, "1.5GiB": 3 << 29, "500Mi": 500 << 20, "10g": 10**10, "1TB": 10**12, "7": 7}.items():
+        assert ctl(etcd).json("quota", "set", "prefix", "a", text)["quotas"][0]["limit_bytes"] == size
 
 
 @pytest.mark.slow
