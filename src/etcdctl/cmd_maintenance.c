@@ -37,7 +37,10 @@ static int run_compaction(struct ctl *ctl, const struct ctl_flags *flags, int ar
     if (go_parse_int(argv[0], 10, &request.revision, &e) < 0)
         return ctl_error(CTL_ERROR, "%s", e.msg);
     request.physical = f->physical;
-    int code = ctl_call(ctl, &call, &response);
+    const struct ctl_flags patient = ctl_patient_flags(ctl);
+    struct ctl own = {&patient};
+    const int code = ctl_call(f->physical ? &own : ctl, &call, &response);
+    client_free(own.client);
     if (code == CTL_OK)
         printf("compacted revision %" PRId64 "\n", request.revision);
     return code;
@@ -103,7 +106,8 @@ static int defrag_one(struct ctl *ctl, const char *endpoint)
     char took[DURATION_CHARS];
     struct err e = {0};
     int status = 0, code;
-    cleanup_client struct client *c = ctl_client_for(ctl, endpoint, &code);
+    const struct ctl_flags patient = ctl_patient_flags(ctl);
+    cleanup_client struct client *c = ctl_client_for(&(struct ctl){&patient}, endpoint, &code);
 
     if (!c)
         return code;

@@ -299,7 +299,7 @@ static int run_top(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
     const struct ctl_call call = {USAGE_TOP_PATH, &request.base, &steadpb__top_response__descriptor,
                                   true};
     cleanup_response ProtobufCMessage *quotas = NULL, *response = NULL;
-    struct ctl_flags patient = *flags;
+    const struct ctl_flags patient = ctl_patient_flags(ctl);
     struct ctl own = {&patient};
 
     if (argc > 1)
@@ -308,9 +308,6 @@ static int run_top(struct ctl *ctl, const struct ctl_flags *flags, int argc, cha
     request.depth = f->depth;
     request.sample_ns = f->sample_ns;
     request.no_space = f->time_only;
-    /* Reading a large store takes minutes. */
-    if (!opt_given(ctl->set, "command-timeout"))
-        patient.command_timeout_ns = 0;
     const int code = fetch_quotas(ctl, &quotas) ?: ctl_call(&own, &call, &response);
     client_free(own.client);
     if (response)

@@ -71,6 +71,15 @@ static struct client *make_client(const struct ctl_flags *f, const char *const *
     return c;
 }
 
+struct ctl_flags ctl_patient_flags(const struct ctl *ctl)
+{
+    struct ctl_flags patient = *ctl->flags;
+
+    if (!opt_given(ctl->set, "command-timeout"))
+        patient.command_timeout_ns = 0;
+    return patient;
+}
+
 struct client *ctl_client_for(const struct ctl *ctl, const char *endpoint, int *ret_exit)
 {
     const char *const endpoints[] = {endpoint, NULL};

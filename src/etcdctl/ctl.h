@@ -89,6 +89,9 @@ struct client_conf ctl_client_conf(const struct ctl_flags *f, const char *const 
 struct client *ctl_client(struct ctl *ctl, int *ret_exit);
 /* One for a single endpoint, not kept: the caller frees it. */
 struct client *ctl_client_for(const struct ctl *ctl, const char *endpoint, int *ret_exit);
+/* Returns the flags without the default command timeout, for calls that take minutes in a large
+ * store. Keepalives still end a call to a silent member. */
+struct ctl_flags ctl_patient_flags(const struct ctl *ctl);
 
 /* A page of the first endpoint's HTTP side, as client_http_get. */
 int ctl_http_get(const struct ctl *ctl, const char *path, struct buf *ret_body, struct err *e);
