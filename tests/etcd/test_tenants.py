@@ -2,6 +2,7 @@
 import concurrent.futures
 import os
 import shutil
+import signal
 import subprocess
 
 import grpc
@@ -288,3 +289,19 @@ def test_a_lease_can_end_while_puts_fill_the_log(stallable, tmp_path):
         finally:
             flood.kill()
     assert revoke.code() == Code.OK
+
+
+@pytest.mark.slow
+def test_writes_that_were_lost_with_a_leader_do_not_keep_their_users_turn():
+    with Cluster(args=("--bcrypt-cost=4",)) as cluster:
+        leader = cluster.start().wait_leader()
+        others = cluster.followers()
+        guard(others[0])
+        ann = login(others[0], "ann")
+        os.kill(leader.pid, signal.SIGSTOP)
+        with grpc.insecure_channel(others[0].target) as channel:
+            lost = send_many(channel, ann, "Put", 2, key=b"in/a", value=bytes(1_100_000))
+            eventually(lambda: metric(others[0], "etcd_server_leader_changes_seen_total") > 1)
+            leader.kill()
+            ann.Put(key=b"in/b")
+            assert not any(put.done() and put.code() != Code.OK for put in lost)

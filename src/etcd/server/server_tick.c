@@ -247,6 +247,12 @@ void server_note_leader(struct server *s)
     s->stats.leader_changes++; /* as upstream: a change counts once there is a leader */
     s->lead.since_ns = server_now_ns(s);
     server_ask_reads_again(s, s->lead.since_ns, true);
+    /* Writes that were lost with the old leader would fill their windows until they time out. */
+    list_for_each (it, &s->proposals.waiting) {
+        struct proposal *p = container_of(it, struct proposal, link);
+        if (p->lane)
+            fair_write_end(take_ptr(&p->lane), p->weight);
+    }
     server_turn_soon(s); /* what was held goes to the new leader */
 }
 
