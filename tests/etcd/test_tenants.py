@@ -141,6 +141,7 @@ def test_users_under_quotas_cannot_fill_the_store_with_leases():
         for name in "ann", "reader":
             assert "250 leases" in refusal(repeat(login(etcd, name).LeaseGrant), TTL=600)
         assert login(etcd, "vault").LeaseGrant(TTL=600).ID and root.LeaseGrant(TTL=600).ID
+        assert login(etcd, "vault").Lock(name=b"vault/lock").key and "leases" in refusal(login(etcd, "ann").Lock, name=b"in/lock")
 
 
 @pytest.mark.parametrize("words", [("prefix", "", "1"), ("role", "a", "1"), ("user", "nobody", "1"), ("prefix", "a"), *(

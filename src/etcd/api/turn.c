@@ -333,13 +333,14 @@ static void on_granted(void *ctx, int code, const ProtobufCMessage *response)
 static int grant_start(struct turn *t)
 {
     Etcdserverpb__LeaseGrantRequest grant = ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
+    const struct auth_who who = server_user(t->server, t->q.user);
 
     turn_move(t, TURN_GRANT);
     t->own_lease = true;
     t->res.lease = grant.id = api_lease_pick_id(t->server);
     grant.ttl = TURN_SESSION_TTL_S;
-    return server_propose_msg(t->server, STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT, &grant.base,
-                              on_granted, t, &t->pending);
+    return server_propose_as(t->server, &who, STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT,
+                             &grant.base, on_granted, t, &t->pending);
 }
 
 /* --- start, cancel --- */
