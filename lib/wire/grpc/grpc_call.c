@@ -7,6 +7,8 @@
 #include "wire/http/http2_unread.h"
 #include "wire/pb/pb.h"
 
+#define LEAN_BYTES_MAX 2048 /* More goes into the arena, which counts towards the limits. */
+
 #define HEADER(n, v) {SLICE_LIT(n), SLICE_LIT(v)}
 static const struct http_header answer_headers[] = {
     HEADER(":status", "200"),
@@ -51,6 +53,7 @@ static void call_release(struct grpc_call *call)
     grpc_reader_deinit(&call->reader);
     if (call->at_gate.p)
         buf_deinit(&call->at_gate);
+    free(call->lean);
     arena_reset(&call->arena);
     if (m->idle == CALL_POOL_MAX) {
         arena_deinit(&call->arena);
@@ -366,13 +369,20 @@ static void count_arriving(struct grpc_call *call)
         give_way(&call->share);
 }
 
-static void keep_metadata(struct grpc_call *call, const struct http_header *h, size_t n)
+/* Streams stay open for long and seldom need their arena, whose first chunk would take a page. */
+static void keep_metadata_and_state(struct grpc_call *call, const struct http_header *h, size_t n)
 {
     struct http_room room = {.n = http_headers_bytes(h, n)};
+    const size_t state_size = call->m->state_size, bytes = n * sizeof *h + state_size + room.n;
 
-    call->metadata = arena_alloc(&call->arena, n * sizeof *h);
-    room.p = arena_alloc(&call->arena, room.n);
-    assert(call->metadata && room.p); /* far below the arena's maximum */
+    static_assert(sizeof *h % _Alignof(max_align_t) == 0, "the state follows the fields");
+    if (call->m->client_streaming && bytes <= LEAN_BYTES_MAX)
+        call->lean = xmalloc(bytes);
+    call->metadata = call->lean ?: arena_alloc(&call->arena, bytes);
+    assert(call->metadata); /* far below the arena's maximum */
+    if (state_size)
+        call->state = memset(call->metadata + n, 0, state_size);
+    room.p = (uint8_t *)(call->metadata + n) + state_size;
     for (size_t i = 0; i < n; i++)
         if (h[i].name.n && h[i].name.p[0] != ':')
             call->metadata[call->nmetadata++] = http_room_keep(&room, h[i]);
@@ -441,14 +451,9 @@ static void check_condition(struct grpc_call *call)
 
 void call_open(struct grpc_call *call, const struct http_header *metadata, size_t n)
 {
-    keep_metadata(call, metadata, n);
+    keep_metadata_and_state(call, metadata, n);
     if (call->methods->started)
         call->methods->started(call->methods->started_ctx, call);
-    if (call->m->state_size) {
-        call->state = arena_alloc(&call->arena, call->m->state_size);
-        assert(call->state);
-        memset(call->state, 0, call->m->state_size);
-    }
     check_condition(call);
 }
 

@@ -89,6 +89,7 @@ struct grpc_call {
     const struct grpc_method *m;
     void *state;
     struct arena arena;
+    void *lean; /* Holds the state and metadata instead of the arena, or is NULL. */
     struct grpc_reader reader;
     struct slice raw; /* the request of a call that is not client_streaming */
     struct http_header *metadata;

@@ -8,6 +8,8 @@
 #define KNOWN_BYTES    128  /* of a block that is remembered: indexes, and a path spelled out */
 #define TEXT_FIRST     512  /* names and values of a usual request */
 #define WRITTEN_FIELDS 4    /* of a block whose bytes are remembered, one for each */
+#define FIELDS_STEP    10   /* A block's array grows by so many, which a usual request has. */
+#define TABLELESS_MAX  8    /* So many blocks are written before the deflater's 2 KiB are kept. */
 #define STATIC_ENTRIES 61   /* RFC 7541, appendix A */
 /* The fields of a block up to these sizes are kept for the next one. A gRPC call with a JWT fits.
  */
@@ -36,6 +38,7 @@ struct hpack {
     nghttp2_hd_inflater *inflater;
     bool midway; /* in a block */
     struct hpack_block block;
+    size_t fields_cap;
     uint8_t *text; /* its names and values, one behind the other */
     size_t text_n, text_cap;
     uint8_t known[KNOWN_BYTES]; /* the bytes that mean this block */
@@ -45,7 +48,8 @@ struct hpack {
     uint64_t added;  /* Entries that went into the table, as far as blocks were tracked. */
     bool tracked;    /* The first byte of each of this block's fields is known. */
 
-    nghttp2_hd_deflater *deflater;
+    nghttp2_hd_deflater *deflater; /* It may be NULL while tableless is below its maximum. */
+    unsigned tableless;
     uint8_t *out;
     struct written written[2]; /* an answer's headers and its trailers */
 };
@@ -85,8 +89,7 @@ struct hpack *hpack_new(struct mempool *pool)
 
     k->mem = (nghttp2_mem){pool, mem_take, mem_give, mem_take_zeroed, mem_resize};
     k->secret = pool && mempool_wipes(pool);
-    if (nghttp2_hd_inflate_new2(&k->inflater, &k->mem) != 0 ||
-        nghttp2_hd_deflate_new2(&k->deflater, TABLE_BYTES, &k->mem) != 0)
+    if (nghttp2_hd_inflate_new2(&k->inflater, &k->mem) != 0)
         abort();
     return k;
 }
@@ -96,7 +99,9 @@ void hpack_free(struct hpack *k)
     if (!k)
         return;
     nghttp2_hd_inflate_del(k->inflater);
-    nghttp2_hd_deflate_del(k->deflater);
+    if (k->deflater)
+        nghttp2_hd_deflate_del(k->deflater);
+    free(k->block.fields);
     mem_give(k->text, k->mem.mem_user_data);
     mem_give(k->out, k->mem.mem_user_data);
     free(k);
@@ -113,6 +118,10 @@ static void keep_field(struct hpack *k, struct slice name, struct slice value)
     b->too_large |= b->n == LIMIT_HEADER_COUNT || need > LIMIT_HEADER_BYTES;
     if (b->too_large)
         return;
+    if (b->n == k->fields_cap) {
+        k->fields_cap += FIELDS_STEP;
+        b->fields = xrealloc(b->fields, k->fields_cap * sizeof *b->fields);
+    }
     if (need >= k->text_cap) {
         k->text_cap = need < TEXT_FIRST ? TEXT_FIRST : 2 * need;
         k->text = mem_resize(k->text, k->text_cap, k->mem.mem_user_data);
@@ -253,6 +262,15 @@ void hpack_read_done(struct hpack *k)
 
 /* --- writing --- */
 
+/* A new one may follow another at any time: it names only its own entries, which are the newest in
+ * the peer's table and so the last to be evicted. */
+static nghttp2_hd_deflater *deflater_of(struct hpack *k)
+{
+    if (!k->deflater && nghttp2_hd_deflate_new2(&k->deflater, TABLE_BYTES, &k->mem) != 0)
+        abort();
+    return k->deflater;
+}
+
 static struct slice deflate(struct hpack *k, const struct http_header *fields, size_t n)
 {
     nghttp2_nv nv[HPACK_FIELDS_MAX] __attribute__((uninitialized)); /* kilobytes, for each call */
@@ -262,11 +280,15 @@ static struct slice deflate(struct hpack *k, const struct http_header *fields, s
         nv[i] = (nghttp2_nv){(uint8_t *)(uintptr_t)fields[i].name.p,
                              (uint8_t *)(uintptr_t)fields[i].value.p, fields[i].name.n,
                              fields[i].value.n, NGHTTP2_NV_FLAG_NONE};
-    size_t room = nghttp2_hd_deflate_bound(k->deflater, nv, n);
+    size_t room = nghttp2_hd_deflate_bound(deflater_of(k), nv, n);
     mem_give(k->out, k->mem.mem_user_data);
     k->out = mem_take(room, k->mem.mem_user_data);
     ssize_t bytes = nghttp2_hd_deflate_hd(k->deflater, k->out, room, nv, n);
     assert(bytes >= 0);
+    if (k->tableless < TABLELESS_MAX) {
+        k->tableless++;
+        nghttp2_hd_deflate_del(take_ptr(&k->deflater));
+    }
     return slice_of(k->out, (size_t)bytes);
 }
 
@@ -288,6 +310,7 @@ struct slice hpack_write(struct hpack *k, const struct http_header *fields, size
 
 void hpack_set_table(struct hpack *k, uint32_t bytes)
 {
-    nghttp2_hd_deflate_change_table_size(k->deflater, bytes);
+    k->tableless = TABLELESS_MAX; /* Only this deflater knows the size. */
+    nghttp2_hd_deflate_change_table_size(deflater_of(k), bytes);
     memset(k->written, 0, sizeof k->written);
 }

@@ -15,7 +15,7 @@
 #define HPACK_FIELDS_MAX (LIMIT_HEADER_COUNT + 8) /* of a block that we write */
 
 struct hpack_block {
-    struct http_header fields[LIMIT_HEADER_COUNT];
+    struct http_header *fields;
     size_t n;
     bool too_large; /* past LIMIT_HEADER_BYTES or LIMIT_HEADER_COUNT: fields are missing */
     struct http2_fields rules; /* what they make of it */

@@ -3,7 +3,8 @@
  */
 #include "wire/http/http2_internal.h"
 
-#define SLOTS_MIN 64
+#define SLOTS_MIN   64 /* Once it has had a few streams. */
+#define SLOTS_FIRST 4
 
 /* Zeroed memory for what lives as long as a stream: from the pool, when there is one. */
 static void *take(struct http2 *h, size_t n)
@@ -26,7 +27,7 @@ static void give(struct http2 *h, void *p)
 /* Without the streams that are gone, and with room for as many more as there are. */
 static void renew_slots(struct http2 *h)
 {
-    h->slots_cap = MAX(2 * h->nstreams, (size_t)SLOTS_MIN);
+    h->slots_cap = MAX(2 * h->nstreams, (size_t)(h->slots ? SLOTS_MIN : SLOTS_FIRST));
     h->slots = xrealloc(h->slots, h->slots_cap * sizeof *h->slots);
     h->nslots = 0;
     list_for_each (it, &h->streams) {
