@@ -1,4 +1,6 @@
 #include <linux/sock_diag.h>
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 
 #include "base/log.h"
 #include "io/server_internal.h"
@@ -69,10 +71,15 @@ void conn_flushed(struct conn *c)
     }
 }
 
-/* Returns the bytes that the socket has taken since the connection began. */
+/* Returns the bytes that the client has taken since the connection began. What the socket has taken
+ * would not tell, because a full one takes nothing until a third of its megabytes are free. */
 static uint64_t bytes_taken(const struct conn *c)
 {
-    return c->written - uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
+    const uint64_t n = c->written - uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp);
+    int fd = -1, in_socket = 0;
+
+    uv_fileno((const uv_handle_t *)&c->tcp, &fd);
+    return ioctl(fd, SIOCOUTQ, &in_socket) < 0 ? n : n - MIN(n, (uint64_t)in_socket);
 }
 
 /* Returns how many streams or connections were dropped. */
@@ -80,7 +87,7 @@ static size_t drop_stalled(struct conn *c, size_t min_bytes)
 {
     if (c->state == CONN_CLOSED || send_account_held(&c->account) < min_bytes)
         return 0;
-    if (bytes_taken(c) < c->written_due) {
+    if (c->writing.n && bytes_taken(c) < c->written_due) {
         conn_close(c);
         return 1;
     }
@@ -129,7 +136,7 @@ void server_budget_tick(struct io_server *s, uint64_t now_ns)
     s->period_ns = now_ns;
     list_for_each (it, &s->conns) {
         struct conn *c = container_of(it, struct conn, node);
-        c->written_due = MIN(c->written, bytes_taken(c) + PROGRESS_BYTES);
+        c->written_due = c->writing.n ? MIN(c->written, bytes_taken(c) + PROGRESS_BYTES) : 0;
         if (c->h2)
             http2_expect_progress(grpc_conn_http2(c->h2), PROGRESS_BYTES);
     }

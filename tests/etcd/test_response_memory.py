@@ -5,6 +5,7 @@ import resource
 import socket
 import ssl
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import grpc
@@ -215,3 +216,79 @@ def test_the_gateways_watchers_are_in_the_budget(new_server, keep):
         server.api.DeleteRange(**PREFIX)
         assert len(calls[-1].line()["result"]["events"]) == 8
         until(lambda: metric(server, "etcd_debugging_mvcc_slow_watcher_total") == 0)
+
+
+def ask_for_range(client, stream=1):
+    client.call(stream, "/etcdserverpb.KV/Range", grpc_message(message("etcdserverpb.RangeRequest")(**PREFIX).SerializeToString()))
+
+
+def over_a_slow_link(client):
+    """Yields the frames of a client that reads all its streams, together at up to 800 KiB a second."""
+    client.send(frame(SETTINGS, 0, 0, b"\0\4\x70\0\0\0"))
+    for kind, _, stream, payload in client.frames(timeout=PATIENCE_S):
+        yield kind, stream, payload
+        if kind == DATA and payload:
+            time.sleep(len(payload) / (800 << 10))
+            client.send(frame(WINDOW_UPDATE, 0, 0, len(payload).to_bytes(4, "big")))
+
+
+def test_events_take_turns_with_a_large_response_on_their_connection(fresh, keep):
+    fill(fresh.api, 10, MIB)
+    client, listed = keep(Client(fresh)).watch(), 0
+    ask_for_range(client, 3)
+    until(lambda: metric(fresh, "stead_response_buffer_bytes") > 9 * MIB)
+    fresh.api.Put(key=b"p/new", value=bytes(100_000) + b"!")
+    for _, stream, payload in over_a_slow_link(client):
+        if stream == 1 and payload.endswith(b"\0!"):
+            return
+        listed += len(payload)
+        assert listed < MIB
+    pytest.fail("The connection ended.")
+
+
+def test_streams_that_share_a_slow_link_are_not_dropped(new_server, keep):
+    server = new_server(args=[*FLAGS, f"--max-response-buffer-bytes={4 * MIB}"]).start()
+    fill(server.api, 1, 100_000)
+    client, left = keep(Client(server)), 3 * MIB
+    for i in range(100):
+        ask_for_range(client, 2 * i + 1)
+    frames = over_a_slow_link(client)
+    while left > 0:
+        kind, _, payload = next(frames)
+        assert kind != RST_STREAM
+        left -= len(payload)
+
+
+def test_slow_readers_are_not_dropped_and_hold_up_no_modest_read(new_server, keep):
+    server = new_server(args=[*FLAGS, f"--max-response-buffer-bytes={16 * MIB}"]).start()
+    fill(server.api, 12, MIB)
+    server.api.Put(key=b"modest", value=bytes(100_000))
+    clients = [keep(Peer(server)) for _ in range(4)]
+    for client in clients:
+        client.send(frame(SETTINGS, 0, 0, b"\0\4\x70\0\0\0") + frame(WINDOW_UPDATE, 0, 0, b"\x70\0\0\0"))
+        ask_for_range(client)
+    with ThreadPoolExecutor() as pool:
+        for i in range(80):
+            assert all(client.socket.recv(20_000) for client in clients)
+            time.sleep(0.05)
+            if i == 40:
+                read = pool.submit(server.api.Range, key=b"modest")
+        assert (metric(server, "stead_responses_dropped_total"), read.done()) == (0, True) and read.result().kvs
+
+
+def test_an_idle_watcher_on_its_own_connection_is_small(new_server, keep):
+    server = new_server(args=FLAGS).start()
+    with grows_at_most(server, 14):
+        for _ in range(2000):
+            keep(Client(server)).watch()
+
+
+def test_slow_observers_of_an_election_are_in_the_budget(new_server, keep):
+    server = new_server(args=FLAGS).start()
+    leader = server.api.Campaign(name=b"e", lease=server.api.LeaseGrant(TTL=600).ID).leader
+    request = grpc_message(message("v3electionpb.LeaderRequest")(name=b"e").SerializeToString())
+    for _ in range(200):
+        keep(Client(server)).call(1, "/v3electionpb.Election/Observe", request)
+    with grows_at_most(server, 48):
+        for _ in range(100):
+            server.api.Proclaim(leader=leader, value=bytes(20_000))

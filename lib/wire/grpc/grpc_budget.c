@@ -36,7 +36,7 @@ void call_count_sent(struct grpc_call *c, size_t messages, size_t bytes)
 
 bool grpc_call_affords(struct grpc_call *c, size_t n)
 {
-    if (n <= SEND_SMALL_BYTES || send_budget_grant(account_of(c)) >= SEND_LARGE)
+    if (send_budget_affords(account_of(c), n))
         return true;
     c->methods->budget.refusals++;
     return false;

@@ -148,6 +148,8 @@ struct http2 {
     size_t queued;      /* bytes in all streams */
     size_t paced;       /* of them in paced ones */
     size_t memory;      /* The capacity of the queues that are not empty. */
+    size_t due;         /* As a stream's, for all of them together. */
+    size_t credit;      /* Bytes that streams may queue for a turn, see http2_stream_room. */
     uint64_t unread_ns; /* of the next http2_unread_sweep */
     bool dirty;         /* the hook was called since the last flush */
     void (*hook)(void *ctx);

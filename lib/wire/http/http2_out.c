@@ -7,7 +7,8 @@
 #define OUTPUT_FULL (HTTP2_OUTPUT_HIGH + 20u * 1024) /* one frame past the mark */
 #define OUTPUT_KEEP (16u * 1024)                     /* memory an idle connection may hold */
 #define FRAMES_ROOM 256                              /* heads of frames beside their bodies */
-#define USUAL_MAX   (512u * 1024) /* memory a queue takes at once on the strength of its past */
+#define USUAL_MAX   (512u * 1024)   /* memory a queue takes at once on the strength of its past */
+#define CREDIT_MAX  (4 * FRAME_MAX) /* So a few streams get their turns after each flush. */
 
 /* Where the payload goes; NULL: the connection is terminated. */
 static uint8_t *frame_room(struct http2 *h, enum frame_type type, uint8_t flags, int32_t id,
@@ -80,6 +81,7 @@ static uint8_t *data_room(struct http2_stream *s, size_t n, bool end)
     s->window -= (int64_t)n;
     s->h->window -= (int64_t)n;
     s->h->police.forgiven = s->seen = true;
+    s->h->due -= MIN(s->h->due, n);
     s->stalled = false;
     s->end_sent = end;
     return frame_room(s->h, FRAME_DATA, end ? FLAG_END_STREAM : 0, s->id, n);
@@ -135,6 +137,7 @@ int http2_send_parts(struct http2_stream *s, const struct slice *parts, size_t n
             take_parts(&l, data_room(s, n, false), n);
         http2_touch(s->h);
     }
+    s->h->credit -= MIN(s->h->credit, l.n);
     return !l.n || take_parts(&l, http2_send_reserve(s, l.n), l.n) ? 0 : -ENOBUFS;
 }
 
@@ -178,6 +181,7 @@ static void send_body(struct http2_stream *s)
     memcpy(room, s->queue.p + s->head, n);
     s->head += n;
     s->due -= MIN(s->due, n);
+    s->h->credit = MIN(s->h->credit + n, (size_t)CREDIT_MAX);
     http2_count(s, -(ssize_t)n);
     if (n == have) {
         s->usual = MIN(MAX(s->queue.n, s->usual / 2), USUAL_MAX);

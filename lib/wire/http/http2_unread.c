@@ -71,14 +71,20 @@ size_t http2_stream_room(const struct http2_stream *s, size_t socket_room)
     const int64_t window = MIN(s->window, h->window);
     int64_t room = MIN(window, output);
 
-    if (!list_empty(&h->bodies)) /* Streams take turns, a frame each. */
+    /* Streams take turns, a frame each. Those with queues leave no room after a flush, so the
+     * others may queue as much as those have sent. */
+    if (!list_empty(&h->bodies)) {
+        const int64_t earned = MIN(s->window, (int64_t)h->credit);
+        room = MAX(room, earned);
         room = MIN(room, (int64_t)FRAME_MAX);
+    }
     room -= (int64_t)http2_stream_queued(s);
     return room > 0 ? (size_t)room : 0;
 }
 
 void http2_expect_progress(struct http2 *h, size_t bytes)
 {
+    h->due = MIN(bytes, h->queued);
     if (!h->queued)
         return;
     list_for_each (it, &h->streams) {
@@ -93,7 +99,8 @@ size_t http2_reset_stalled(struct http2 *h, size_t min_bytes)
 
     list_for_each (it, &h->streams) {
         struct http2_stream *s = container_of(it, struct http2_stream, node);
-        if (s->due && !s->reset && s->memory >= min_bytes) {
+        const bool awaits_turn = s->window > 0 && !h->due;
+        if (s->due && !awaits_turn && !s->reset && s->memory >= min_bytes) {
             /* To gRPC these are UNAVAILABLE, after which clients resume a stream, and
              * RESOURCE_EXHAUSTED, because a single call may have been a write. */
             http2_reset(s, s->paced ? HTTP2_REFUSED_STREAM : HTTP2_ENHANCE_YOUR_CALM);

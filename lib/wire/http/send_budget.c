@@ -11,6 +11,15 @@ enum send_grant send_budget_grant(const struct send_account *a)
     return SEND_SMALL;
 }
 
+bool send_budget_affords(const struct send_account *a, size_t n)
+{
+    if (n <= SEND_SMALL_BYTES || send_budget_grant(a) >= SEND_LARGE)
+        return true;
+    /* A few slow readers of long lists can fill the budget for minutes. */
+    return n < SEND_BACKLOG_BYTES && send_account_held(a) + n < SEND_BACKLOG_BYTES &&
+           a->budget->backlogs < a->budget->max / 2;
+}
+
 void send_account_set(struct send_account *a, size_t buffered, size_t relayed)
 {
     struct send_budget *b = a->budget;
@@ -21,6 +30,7 @@ void send_account_set(struct send_account *a, size_t buffered, size_t relayed)
     const size_t before = send_account_held(a), now = buffered + relayed;
     b->used += now - before;
     b->capped += MIN(now, share) - MIN(before, share);
+    b->backlogs += MIN(now, (size_t)SEND_BACKLOG_BYTES) - MIN(before, (size_t)SEND_BACKLOG_BYTES);
     a->buffered = buffered;
     a->relayed = relayed;
 }

@@ -27,6 +27,7 @@ struct send_account;
 struct send_budget {
     size_t max, used; /* Bytes. */
     size_t capped;    /* As used, but no account counts for more than one share of max. */
+    size_t backlogs;  /* Likewise, for no more than SEND_BACKLOG_BYTES. */
     size_t burst;     /* Bytes given to streams since the last flush. */
     uint64_t refusals, drops;
     /* The server sets these. socket_room returns the bytes that the next write will take. */
@@ -50,6 +51,8 @@ enum send_grant {
 
 /* Decides what the connection may be given now. a may be NULL. */
 enum send_grant send_budget_grant(const struct send_account *a);
+/* Decides whether it may be given a whole response of n bytes now. a may be NULL. */
+bool send_budget_affords(const struct send_account *a, size_t n);
 /* Records what the connection holds. Both are 0 before the account is freed. */
 void send_account_set(struct send_account *a, size_t buffered, size_t relayed);
 

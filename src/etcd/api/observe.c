@@ -2,6 +2,7 @@
 
 #include "etcd/api/api.h"
 #include "etcd/api/key_txn.h"
+#include "wire/grpc/grpc_budget.h"
 
 enum observe_state { OBSERVE_NONE, OBSERVE_LEADER, OBSERVE_SLOW };
 
@@ -78,7 +79,8 @@ static bool send_leader(struct observe *o, const struct mvcc_kv *kv, int64_t hea
 {
     if (kv->mod_rev == o->sent_rev)
         return true;
-    if (grpc_call_queued(o->call) > WATCH_QUEUE_MAX || grpc_call_crowded(o->call)) {
+    const size_t queue_max = grpc_call_room(o->call) ? WATCH_QUEUE_MAX : GRPC_LOW_WATER;
+    if (grpc_call_queued(o->call) > queue_max || grpc_call_crowded(o->call)) {
         unwatch(o);
         o->state = OBSERVE_SLOW;
         return false;
