@@ -100,9 +100,12 @@ def test_a_users_quota_follows_its_rights_and_refuses_nobody_else(etcd):
 def test_all_quotas_together_leave_room_for_other_keys(etcd):
     for words in ("outside", "vault/", "100%"), ("prefix", "locks/", "5%"):
         ctl(etcd)("quota", "set", *words)
-    assert "kept for keys without a quota" in refusal(repeat(etcd.api.Put), key=b"a", value=bytes(100_000))
+    assert "kept for keys without a quota" in refusal(lambda: [etcd.api.Put(key=b"%d" % i, value=bytes(100_000)) for i in range(1000)])
     etcd.api.Put(key=b"locks/a", value=bytes(100_000))
     etcd.api.Put(key=b"vault/a", value=bytes(1_000_000))
+    etcd.api.Compact(revision=etcd.api.DeleteRange(key=b"locks/a").header.revision)
+    etcd.api.Put(key=b"b")  # This makes the revision at which tombstones can be compacted.
+    refusal(etcd.api.Put, key=b"b")
     assert not etcd.api.Alarm().alarms
 
 

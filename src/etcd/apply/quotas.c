@@ -9,7 +9,8 @@
 #include "etcd/auth/spans.h"
 #include "wire/pb/pb.h"
 
-#define NAME_SHOWN_MAX 64 /* So many characters leave room for the advice in a message. */
+#define NAME_SHOWN_MAX 64   /* So many characters leave room for the advice in a message. */
+#define WAY_OUT_BYTES  4096 /* A page for each compaction takes little from other keys. */
 
 /* --- ranges --- */
 
@@ -241,6 +242,10 @@ static int check_backend(const struct admit_ctx *x, const struct cost *cost, boo
         return 0;
     if (certain <= limit)
         return ERR_TOO_MANY_REQUESTS;
+    /* A compaction keeps the tombstones of its own revision, so freeing them takes one more put. */
+    if (mvcc_compact_revision(x->mvcc) == mvcc_revision(x->mvcc) && !x->pending.data_bytes &&
+        cost->data_bytes <= WAY_OUT_BYTES && certain < x->quota_bytes)
+        return 0;
     return err_say(&x->quotas->refusal, -EDQUOT,
                    QUOTA_EXCEEDED
                    "the last %d%% of --quota-backend-bytes are kept for keys without a quota; "
