@@ -18,7 +18,7 @@ def site():
     with Machines() as machines:
         fleet, a, w = found(machines, servers="a", options=["--services=locksmith"])
         a.sh("stead config set etcd.quota-backend-bytes 40000000")
-        yield types.SimpleNamespace(fleet=fleet, a=a, w=w)
+        yield types.SimpleNamespace(machines=machines, fleet=fleet, a=a, w=w)
 
 
 def limits(server):
@@ -58,3 +58,12 @@ def test_all_together_leave_room_for_vault_and_for_raising_the_quota(site):
     a.sh(token + "stead vault kv put secret/a b=c && stead vault token create")
     assert a.sh("stead etcdctl alarm list") == ""
     a.sh(f"stead config set etcd.quota-backend-bytes 80000000 && stead etcdctl put {KUBERNETES}a b")
+
+
+def test_a_server_joins_although_the_store_takes_over_a_minute_and_has_the_quotas(site):
+    site.a.sh("""stead config set etcd.quota-backend-bytes 400000000
+        for i in $(seq 80); do head -c 1400000 /dev/urandom | stead etcdctl put /shared/$i; done
+        tc qdisc add dev eth0 root tbf rate 15mbit burst 64k latency 50ms""")
+    b = site.machines.boot("b")
+    assert "waiting: receiving the leader's store" in b.sh(site.fleet.join_line["server"] + " 2>&1")
+    assert limits(b) == limits(site.a)

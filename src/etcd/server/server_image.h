@@ -36,5 +36,7 @@ void server_image_receive(struct server *s, struct http_exchange *x);
 int server_image_take(struct server *s, uint64_t id, char **ret_path);
 /* Removes an image that has not been taken. No chunk may be waiting to be written. */
 void server_image_drop(struct server *s);
+/* Returns the bytes that have yet to arrive, or 0 if no transfer is running. */
+uint64_t server_image_missing(const struct server *s);
 
 #endif

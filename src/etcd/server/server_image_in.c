@@ -61,6 +61,13 @@ int server_image_take(struct server *s, uint64_t id, char **ret_path)
     return fd;
 }
 
+uint64_t server_image_missing(const struct server *s)
+{
+    const struct image_receiver *in = s->incoming.image;
+
+    return in && in->result == 0 ? in->bytes_missing : 0;
+}
+
 static void on_tick(struct ticker *t)
 {
     struct image_receiver *in = container_of(t, struct image_receiver, ticker);

@@ -5,6 +5,8 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
+#include "etcd/server/server_image.h"
+#include "wire/etcd_unit.h"
 
 #define WAIT_LOG_NS (10 * NS_PER_S) /* between warnings; a normal election is over long before */
 
@@ -50,7 +52,11 @@ static void list_unreachable(const struct server *s, struct buf *out)
 char *server_status_text(const struct server *s)
 {
     cleanup_buf struct buf out = {.max = CLUSTER_JSON_MAX};
+    const uint64_t missing = server_image_missing(s);
 
+    if (s->readiness.state != READINESS_READY &&
+        (missing || s->incoming.receiving || server_is_installing(s)))
+        return xasprintf(ETCD_UNIT_RECEIVING ", %" PRIu64 " MiB to go", missing >> 20);
     if (s->lead.id)
         return xstrdup(s->readiness.state == READINESS_READY
                            ? "serving clients"

@@ -8,12 +8,14 @@
 #include "base/rng.h"
 #include "fleet/balancer/balancer.h"
 #include "fleet/client/api.h"
+#include "fleet/client/unit.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/service.h"
 #include "fleet/pki/ca.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/trust/challenger.h"
 #include "fleet/trust/prover.h"
+#include "wire/etcd_unit.h"
 
 #define HELLO_TIMEOUT_MS 10000
 #define CHECK_WAIT_S     30   /* It allows for an election, and for another vault to take over. */
@@ -177,12 +179,26 @@ int join_certificates(struct fleet *f, const void *ctx, struct err *e)
     return r == ERR_USER_NOT_FOUND ? ERR_UNAVAILABLE : MIN(r, 0);
 }
 
+/* A large store takes longer to arrive than a unit may otherwise take to start. */
+static int start_etcd(struct fleet *f, struct err *e)
+{
+    const struct service *etcd = service_find("etcd");
+    const char *status;
+    int r;
+
+    while ((r = service_set_up(f, etcd, e)) == ERR_DEADLINE &&
+           unit_show(f, etcd->unit, "StatusText", &status, NULL) == 0 &&
+           slice_starts(slice_str(status), SLICE_LIT(ETCD_UNIT_RECEIVING)))
+        fprintf(stderr, "    waiting: %s\n", status);
+    return r;
+}
+
 /* etcd refuses to start if the members have changed since it was told of them, which they do when
  * another server joins at the same time. */
 int join_start_etcd(struct fleet *f, const void *joining, struct err *e)
 {
     const char *tried = f->initial_cluster ?: "";
-    const int r = service_set_up(f, service_find("etcd"), e);
+    const int r = start_etcd(f, e);
 
     if (r == ERR_CONFIG && join_be_admitted(f, joining, &(struct err){0}) == 0 &&
         strcmp(tried, f->initial_cluster ?: "") != 0)
