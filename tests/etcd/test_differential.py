@@ -11,7 +11,7 @@ import pytest
 
 from harness.api import METHODS, Api, message, op_del, op_get, op_put, op_txn
 from harness.marks import needs_peer
-from harness.server import Server, peer_binary
+from harness.server import Server, peer_binary, version_of
 
 SEEDS = [int(os.environ["STEAD_SEED"])] if "STEAD_SEED" in os.environ else [1, 2, 3]
 OPS = int(os.environ.get("STEAD_OPS", 1500))
@@ -208,6 +208,8 @@ def history(api):
 @needs_peer
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_requests_get_equal_answers(new_server, seed):
+    if version_of(peer_binary()) >= (3, 7):
+        pytest.skip("etcd 3.7 differs in two listed ways, so tests/peers/test_peer_etcd.py sends it these requests")
     under_test = new_server().start()
     peer = new_server(binary=peer_binary()).start()
     requests = Requests(seed)
