@@ -5,6 +5,7 @@
 #include <cmocka.h>
 
 #include "wal/test_wal_util.h"
+#include "wal/wal_read.h"
 
 #define SEGMENT 8192u
 static const struct wal_conf small = {.io = &wal_io_system, .segment_bytes = SEGMENT};
@@ -58,6 +59,10 @@ static void entries_come_back_while_the_log_is_written(void **state)
     write_entries(w, 2, 51, 60, 200);
     check(w, 42, 100, SIZE_MAX, 19, 2);
     check(w, 42, 50, SIZE_MAX, 9, 1);
+    struct wal_entries x; /* The segment that replaces this entry is not read. */
+    assert_int_equal(wal_read_unchecked(w, 51, 51, SIZE_MAX, &x), 0);
+    assert_true(x.n == 1 && x.list[0].term == 1);
+    wal_entries_deinit(&x);
     wal_close(w);
     test_rmdir(dir);
     free(dir);

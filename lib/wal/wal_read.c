@@ -1,5 +1,7 @@
 /* Reading entries back while the log is being written. An entry may have been written more than
  * once: the last time counts, so everything from the first one's segment on is looked at. */
+#include "wal/wal_read.h"
+
 #include "wal/wal_internal.h"
 
 struct wal_search {
@@ -75,20 +77,31 @@ static int read_segment(int dirfd, const struct wal_segment *s, bool is_last, st
     return r < 0 && !is_last ? r : 0;
 }
 
-int wal_read(const struct wal *w, uint64_t first, uint64_t last, size_t bytes_max,
-             struct wal_entries *ret)
+static int search(const struct wal *w, struct wal_search q, bool to_the_end)
 {
-    struct wal_search q = {first, last, bytes_max, ret};
+    struct wal_entries *ret = q.found;
     cleanup_free struct wal_segment *list = NULL;
     size_t n = 0, i = 0;
     int r = wal_segment_list(wal_dirfd(w), &list, &n, NULL);
 
     *ret = (struct wal_entries){0};
-    while (i + 1 < n && list[i + 1].first_index <= first)
+    while (i + 1 < n && list[i + 1].first_index <= q.first)
         i++;
-    for (; i < n && r == 0; i++)
+    for (; i < n && r == 0 && (to_the_end || ret->n == 0); i++)
         r = read_segment(wal_dirfd(w), &list[i], i + 1 == n, &q);
     if (r < 0)
         wal_entries_deinit(ret);
     return r;
+}
+
+int wal_read(const struct wal *w, uint64_t first, uint64_t last, size_t bytes_max,
+             struct wal_entries *ret)
+{
+    return search(w, (struct wal_search){first, last, bytes_max, ret}, true);
+}
+
+int wal_read_unchecked(const struct wal *w, uint64_t first, uint64_t last, size_t bytes_max,
+                       struct wal_entries *ret)
+{
+    return search(w, (struct wal_search){first, last, bytes_max, ret}, false);
 }

@@ -2,6 +2,7 @@
 #include "etcd/server/server_internal.h"
 
 #include "base/log.h"
+#include "wal/wal_read.h"
 
 /* --- from the core to the others --- */
 
@@ -35,21 +36,30 @@ struct fetch_job {
     struct server *server;
     struct raft_fetch f;
     struct wal_entries found;
+    bool replaced; /* The first reading found entries that a later segment has replaced. */
 };
 
 static int fetch_run(void *arg)
 {
     struct fetch_job *j = arg;
 
-    return wal_read(j->server->wal, j->f.first, j->f.last, j->f.bytes_max, &j->found);
+    return (j->replaced ? wal_read : wal_read_unchecked)(j->server->wal, j->f.first, j->f.last,
+                                                         j->f.bytes_max, &j->found);
 }
 
 static void fetch_after(void *arg, int result)
 {
     struct fetch_job *j = arg;
     struct server *s = j->server;
+    const struct raft_entry *last = j->found.n ? &j->found.list[j->found.n - 1] : NULL;
     struct raft_message m;
 
+    if (last && !j->replaced && raft_term_at(s->raft, last->index) != last->term) {
+        j->replaced = true;
+        wal_entries_deinit(&j->found);
+        server_offload_short(s, fetch_run, fetch_after, j);
+        return;
+    }
     if (raft_fetched(s->raft, j->f.to, j->found.list, result == 0 ? j->found.n : 0, &m) &&
         server_history_admits(s, m.to))
         s->network->send(s->peers, &m, 1);
