@@ -12,6 +12,8 @@
 /* Entries that no member is known to lack get only this part of tail_bytes_max. They serve the next
  * leader, whose followers are usually a batch or two behind. The rest is on the disk. */
 #define UNNEEDED_TAIL_DIVISOR 16
+/* A stretch of committed entries ends after so much data, since a state machine may copy it. */
+#define STRETCH_BYTES (4u << 20)
 
 /* A leader proposes a change of members only when it has applied the one before. So a second one in
  * the log says that the first is committed, also to a member that has just started and whose disk
@@ -153,8 +155,10 @@ static void give_committed(struct raft *r, struct raft_ready *ret)
         return;
     ret->committed = raft_log_at(&r->log, r->given_applied + 1);
     ret->ncommitted = 1;
-    while (++r->given_applied < to && ret->committed[ret->ncommitted].type == RAFT_ENTRY_NORMAL)
-        ret->ncommitted++;
+    size_t bytes = ret->committed->data.n;
+    while (++r->given_applied < to && bytes < STRETCH_BYTES &&
+           ret->committed[ret->ncommitted].type == RAFT_ENTRY_NORMAL)
+        bytes += ret->committed[ret->ncommitted++].data.n;
 }
 
 static void give_messages(struct raft *r, struct raft_ready *ret)

@@ -203,6 +203,25 @@ static void proposals_are_bounded(void **state)
     raft_free(r);
 }
 
+static void large_entries_are_applied_a_few_at_a_time(void **state)
+{
+    static uint8_t data[3 << 20];
+    struct raft *r = NULL;
+    struct raft_ready rd;
+    struct err e = {0};
+    const struct raft_hard_state hs = {.term = 1, .commit = 3};
+
+    assert_int_equal(raft_new(&conf, &hs, 0, 0, 3, 1, 0, &r, &e), 0);
+    for (uint64_t i = 1; i <= 3; i++) {
+        const struct raft_entry entry = {.term = 1, .index = i, .data = {data, sizeof data}};
+        assert_int_equal(raft_restore(r, &entry), 0);
+    }
+    assert_true(raft_ready(r, &rd) && rd.ncommitted == 2);
+    raft_applied(r, 2);
+    assert_true(raft_ready(r, &rd) && rd.ncommitted == 1 && rd.committed[0].index == 3);
+    raft_free(r);
+}
+
 static void restart_commits_older_terms_only_behind_its_own_entry(void **state)
 {
     struct raft *r = NULL;
@@ -516,6 +535,7 @@ int main(void)
         cmocka_unit_test(vote_is_durable_before_anything_is_appended),
         cmocka_unit_test(entry_is_committed_only_when_durable),
         cmocka_unit_test(proposals_are_bounded),
+        cmocka_unit_test(large_entries_are_applied_a_few_at_a_time),
         cmocka_unit_test(restart_commits_older_terms_only_behind_its_own_entry),
         cmocka_unit_test(the_whole_tail_is_kept_only_while_a_member_lacks_it),
         cmocka_unit_test(any_order_and_any_crash_loses_nothing),

@@ -195,8 +195,10 @@ static bool log_is_crowded(const struct server *s)
     struct raft_status st;
 
     raft_status(s->raft, &st);
-    return st.state == RAFT_LEADER ? st.last - st.applied >= UNAPPLIED_MAX
-                                   : s->proposals.n >= UNAPPLIED_MAX;
+    return st.state == RAFT_LEADER
+               ? st.last - st.applied >= UNAPPLIED_MAX ||
+                     st.pending_bytes + st.committed_bytes >= UNCOMMITTED_BYTES_MAX
+               : s->proposals.n >= UNAPPLIED_MAX;
 }
 
 int server_hear_proposals(struct server *s, const struct raft_message *m)
