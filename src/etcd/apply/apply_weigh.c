@@ -40,6 +40,13 @@ static void probe_change(struct mvcc *m, struct slice key, bool reads_value, int
     mvcc_probe_write(m, key, lease);
 }
 
+/* Takes the last of a key's WRITE_STEPS, after the probe has taken those for an older value. */
+static bool removal_fits(struct scales *w, struct slice key)
+{
+    mvcc_probe_write(w->mvcc, key, 0);
+    return mvcc_spend(w->mvcc, 1);
+}
+
 /* The count is quick to tell of many keys; the walk tells of large values and of deleted keys. */
 static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest *r)
 {
@@ -50,13 +57,14 @@ static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest
         return mvcc_spend(w->mvcc, WRITE_STEPS);
     }
     if (!range_fits(w, (struct mvcc_range){key, end, .count_only = true}) ||
-        !mvcc_spend(w->mvcc, (uint64_t)w->found.count * WRITE_STEPS) ||
+        !mvcc_spend(w->mvcc, (uint64_t)w->found.count * (WRITE_STEPS - 1)) ||
         !range_fits(w, (struct mvcc_range){key, end, .keys_only = !r->prev_kv}))
         return false;
     if (key.n) /* Every delete of a range counts its keys as a range tombstone does. */
         mvcc_probe_tombstone(w->mvcc, key, end);
     for (size_t i = 0; i < w->found.n; i++)
-        mvcc_probe_write(w->mvcc, w->found.kvs[i].key, 0);
+        if (!removal_fits(w, w->found.kvs[i].key))
+            return false;
     return true;
 }
 
@@ -117,10 +125,11 @@ static bool revoke_fits(struct scales *w, int64_t id)
 
     mvcc_probe_lease(w->mvcc, id);
     if (mvcc_lease_keys(w->mvcc, id, &w->arena, &keys, &n) == -EWOULDBLOCK ||
-        !mvcc_spend(w->mvcc, n * WRITE_STEPS))
+        !mvcc_spend(w->mvcc, n * (WRITE_STEPS - 1)))
         return false;
     for (size_t i = 0; i < n; i++)
-        mvcc_probe_write(w->mvcc, keys[i], 0);
+        if (!removal_fits(w, keys[i]))
+            return false;
     return true;
 }
 

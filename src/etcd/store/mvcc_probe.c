@@ -42,21 +42,27 @@ static void probe_attachment(const struct table_reader *r, int64_t lease, struct
 void mvcc_probe_version(struct mvcc *m, const struct table_reader *r, struct slice key,
                         const struct index_entry *old)
 {
+    struct table_reader values = *r;
+
+    /* Outside of a read's allowance, the step of an expansion has set one. */
+    values.allowance = &m->allowance;
     if (key.n > INDEX_KEY_INLINE_MAX)
         mvcc_index_probe(m, r, key, DB_REACH_KEY);
     if (old)
-        links_probe(r, old);
+        links_probe(&values, old);
     if (old && old->lease)
         probe_attachment(r, old->lease, old->mod);
 }
 
 void mvcc_probe_read(struct mvcc *m, struct slice key)
 {
-    const struct table_reader r = mvcc_probe_reader(m, &m->misses);
+    struct table_reader r = mvcc_probe_reader(m, &m->misses);
     struct index_entry entry;
 
-    if (r.misses && key.n && merged_get(&r, key, &entry) == 0 && !entry.tombstone)
-        history_probe(&r, entry.mod, DB_REACH_KEY);
+    if (!r.misses || key.n == 0 || merged_get(&r, key, &entry) < 0 || entry.tombstone)
+        return;
+    r.allowance = m->bounded ? &m->allowance : NULL;
+    history_probe(&r, entry.mod, DB_REACH_KEY);
 }
 
 void mvcc_probe_write(struct mvcc *m, struct slice key, int64_t lease)

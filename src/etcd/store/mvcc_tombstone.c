@@ -142,6 +142,8 @@ static void probe_tombstone(struct mvcc *m, const struct table_reader *probe, st
     history_probe(&r, (struct rev){m->s.tombstone.rev, sub}, DB_REACH_KEY);
 }
 
+#define STEP_VALUE_BYTES (1u << 20) /* A cloud volume reads so much in 8 ms. */
+
 struct covered {
     struct slice key; /* It lies in the step's arena. */
     struct index_entry entry;
@@ -192,13 +194,28 @@ static int gather(void *ctx, struct slice key, const struct index_entry *entry)
     return 0;
 }
 
+/* Shortens a step whose links lead to large values, which all have to be cached at one time. */
+static void probe_step(struct mvcc *m, struct step *s)
+{
+    size_t n = 0;
+
+    m->allowance = STEP_VALUE_BYTES / TABLE_STEP_BYTES;
+    for (; n < s->n && m->allowance; n++)
+        probe_tombstone(m, s->r, s->found[n].key, &s->found[n].entry, s->found[n].sub);
+    if (n == s->n)
+        return;
+    s->next = s->found[n].key;
+    s->sub = s->found[n].sub;
+    s->n = n;
+}
+
 static int take_step(struct mvcc *m, struct step *s)
 {
     struct expansion *x = &m->expansion;
     int rc = mvcc_walk(s->r, cursor(m), short_key_slice(&m->s.tombstone.end), false, gather, s);
 
-    for (size_t i = 0; s->r->misses && i < s->n; i++)
-        probe_tombstone(m, s->r, s->found[i].key, &s->found[i].entry, s->found[i].sub);
+    if (s->r->misses)
+        probe_step(m, s);
     if (rc == 0 && table_misses(s->r))
         return -EWOULDBLOCK;
     for (size_t i = 0; rc == 0 && i < s->n; i++)

@@ -17,6 +17,8 @@
  */
 #define RECHECKS_MAX  128
 #define RUN_PAGES_MAX 64 /* Neighbouring misses are joined up to this length. */
+/* Beyond so many pages no further run is noted, or a fetch could evict its own first pages. */
+#define FETCH_PAGES_MAX 1024
 /* A fetch has at most so many reads in the disk's queue, where other reads wait behind them. */
 #define QUEUE_DEPTH 8
 
@@ -37,6 +39,8 @@ struct page_cache {
 
 void page_misses_add(struct page_misses *m, struct page_run run)
 {
+    uint64_t pages = 0;
+
     m->count++;
     for (struct page_run *r = m->runs; r < m->runs + m->n; r++) {
         const uint64_t end = r->first + r->n;
@@ -46,8 +50,9 @@ void page_misses_add(struct page_misses *m, struct page_run run)
             r->n += run.n;
             return;
         }
+        pages += r->n;
     }
-    if (m->n < PAGE_MISSES_MAX)
+    if (m->n < PAGE_MISSES_MAX && pages < FETCH_PAGES_MAX)
         m->runs[m->n++] = run;
 }
 

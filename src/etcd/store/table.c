@@ -106,8 +106,13 @@ void table_probe(const struct table_reader *r, enum db_table t, struct slice key
     const bool has_large_values = t == DB_HISTORY || t == DB_JOURNAL || t == DB_V2;
     struct slice value;
 
-    if (r->misses && is_cached(r, t, key, reach) && has_large_values)
-        (void)table_find(r, t, key, &value);
+    if (!r->misses || !is_cached(r, t, key, reach) || !has_large_values ||
+        db_get_in(r->db, r->txn, t, key, &value) < 0)
+        return;
+    /* The allowance bounds what has to be cached at one time. */
+    if (r->allowance)
+        *r->allowance -= MIN(*r->allowance, (uint64_t)value.n / TABLE_STEP_BYTES);
+    (void)db_value_is_cached(r->db, value, r->misses);
 }
 
 int table_cursor(const struct table_reader *r, enum db_table t, MDB_cursor **ret)

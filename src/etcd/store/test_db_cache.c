@@ -151,6 +151,37 @@ static void a_cold_compaction_removes_the_same_records(void **state)
     store_free(&s);
 }
 
+static void an_expansion_ends_although_its_values_do_not_fit_the_cache(void **state)
+{
+    static const uint8_t large[200000];
+    size_t cached_bytes = 0;
+    struct store s;
+    int64_t deleted;
+
+    store_new(&s);
+    for (unsigned i = 0; i < 3 * 50; i++) /* A key's fourth version links to its first. */
+        store_put(&s, key_of(i % 50), slice_of(large, i < 50 ? sizeof large : 1), 0);
+    assert_int_equal(mvcc_tombstone_range(s.m, SLICE_LIT("k/"), SLICE_LIT("k0"), &deleted), 0);
+    store_checkpoint(&s);
+    mvcc_set_nonblocking(s.m, true);
+    map = s.db->map;
+    evict(&s);
+    for (int steps = 0; mvcc_expand_step(s.m, MVCC_EXPAND_KEYS) != 0; steps++) {
+        assert_true(steps < 200);
+        for (size_t i = 0; i < mvcc_misses(s.m)->n; i++)
+            cached_bytes += mvcc_misses(s.m)->runs[i].n * (size_t)getpagesize();
+        fetch(mvcc_misses(s.m));
+        if (cached_bytes > 4 << 20) {
+            evict(&s);
+            cached_bytes = 0;
+        }
+    }
+    store_reopen(&s);
+    assert_int_equal(mvcc_key_count(s.m), 0);
+    assert_int_equal(store_check(&s), 0);
+    store_free(&s);
+}
+
 static void damaged_pages_count_as_cached(void **state)
 {
     const uint64_t size = (uint64_t)getpagesize();
@@ -198,6 +229,7 @@ int main(void)
         cmocka_unit_test(a_get_fetches_one_page_for_each_level),
         cmocka_unit_test(the_memtable_stays_bounded_if_its_upkeep_gets_no_pages),
         cmocka_unit_test(a_cold_compaction_removes_the_same_records),
+        cmocka_unit_test(an_expansion_ends_although_its_values_do_not_fit_the_cache),
         cmocka_unit_test(damaged_pages_count_as_cached),
         cmocka_unit_test(a_filter_that_kills_for_mincore_is_noticed),
     };
