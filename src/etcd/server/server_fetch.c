@@ -82,7 +82,8 @@ static void start_queued(struct server *s)
 {
     list_for_each (it, &s->fetches.queue) {
         struct fetch *f = container_of(it, struct fetch, link);
-        if (s->fetches.clients == CLIENT_FETCHES_MAX)
+        /* An installation waits for a moment without any job. */
+        if (s->fetches.clients == CLIENT_FETCHES_MAX || server_is_installing(s))
             break;
         f->is_bulk = f->n >= PAGE_RUNS_BULK;
         if (f->is_bulk && s->fetches.bulk == BULK_FETCHES_MAX)
@@ -187,6 +188,7 @@ void server_fetch_tick(struct server *s)
 {
     set_mode(s);
     db_cache_tick(s->db);
+    start_queued(s);
     if (!s->large.aside)
         (void)server_may_write(s);
     server_fetch(s, FETCH_UPKEEP, mvcc_upkeep_misses(s->mvcc));
