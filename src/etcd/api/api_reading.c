@@ -5,6 +5,7 @@
 
 #include "etcd/api/access.h"
 #include "etcd/apply/txn.h"
+#include "etcd/server/memory_limit.h"
 #include "etcd/server/server_metrics.h"
 #include "wire/grpc/grpc_budget.h"
 #include "wire/grpc/grpc_text.h"
@@ -22,7 +23,8 @@ struct long_call {
     int refusal;                   /* 0, or why the caller may not read the snapshot */
     api_reader *reader;
     size_t answer_bytes;
-    uint64_t took_ns; /* of the reader */
+    size_t memory_max; /* It bounds the arena and the encoded answer together. */
+    uint64_t took_ns;  /* of the reader */
     const ProtobufCMessageDescriptor *kind;
     size_t request_bytes;
     uint8_t request[];
@@ -44,7 +46,8 @@ uint8_t *api_answer_room(struct api_reading *x, size_t n)
     struct buf *out = &x->beside->read.answer;
     x->beside->answer_bytes = n;
     buf_shrink(out, SLACK_MAX * n);
-    if (n > LIMIT_RESPONSE_BYTES || buf_reserve(out, GRPC_FRAME_HEAD + n) < 0)
+    if (n > LIMIT_RESPONSE_BYTES || n + x->arena->used > x->beside->memory_max ||
+        buf_reserve(out, GRPC_FRAME_HEAD + n) < 0)
         return NULL;
     out->n = GRPC_FRAME_HEAD + n;
     grpc_frame_head(out->p, n);
@@ -105,7 +108,8 @@ static int run(struct long_read *r)
 
     if (l->refusal < 0)
         return l->refusal;
-    arena_init(&a, API_READ_ARENA_BYTES);
+    l->memory_max = memory_for_response(SIZE_MAX);
+    arena_init(&a, MIN(l->memory_max, (size_t)API_READ_ARENA_BYTES));
     const ProtobufCMessage *msg = pb_unpack(l->kind, &a, slice_of(l->request, l->request_bytes));
     uint64_t began_ns = server_now_ns(r->server);
     int code = msg ? l->reader(&x, msg) : ERR_LIMIT;
@@ -121,7 +125,11 @@ static void done(struct long_read *r, int code)
 
     st->long_read = NULL;
     note_read(l->call, l->asked, code, l->took_ns, server_now_ns(r->server));
-    if (code < 0)
+    if (code == ERR_LIMIT || (code == 0 && !r->answer.n && l->answer_bytes <= LIMIT_RESPONSE_BYTES))
+        grpc_call_finish(l->call, GRPC_RESOURCE_EXHAUSTED,
+                         "etcdserver: the response is too large for this member's memory: ask for "
+                         "fewer keys at a time");
+    else if (code < 0)
         api_fail_read(l->call, code);
     else if (r->answer.n == 0)
         grpc_call_fail_too_large(l->call, l->answer_bytes);

@@ -81,7 +81,8 @@ int apply_put(struct apply_ctx *x, const Etcdserverpb__PutRequest *r, int64_t re
     if (r->ignore_value || r->ignore_lease)
         e = keep_current(x, r, &value, &lease);
     if (e == 0)
-        e = mvcc_put(x->mvcc, pb_slice(r->key), value, lease, r->prev_kv ? &prev : NULL);
+        e = mvcc_put(x->mvcc, pb_slice(r->key), value, lease,
+                     r->prev_kv && !x->unanswered ? &prev : NULL);
     if (e == 0)
         e = owner_note_put(&x->owner, x->mvcc, pb_slice(r->key), lease);
     if (e < 0)

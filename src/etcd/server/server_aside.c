@@ -15,6 +15,7 @@
 
 #include "base/log.h"
 #include "etcd/apply/entry.h"
+#include "etcd/server/memory_limit.h"
 #include "wire/grpc/grpc_text.h"
 #include "wire/limits.h"
 
@@ -118,6 +119,10 @@ static int run(void *arg)
     int r;
 
     a->req = entry_unpack(&a->arena, a->later->entry.data);
+    /* A transaction's pairs exist twice while they are encoded. */
+    const size_t copies =
+        a->req && a->req->request_case == STEADPB__RAFT_REQUEST__REQUEST_TXN ? 2 : 1;
+    a->x.answer_max = memory_for_response(copies * a->x.answer_max) / copies;
     a->code = a->req ? apply_request(&a->x, a->req, &a->resp) : -ENOMEM;
     if (apply_is_fatal(a->code))
         return a->code;

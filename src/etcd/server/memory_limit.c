@@ -1,0 +1,51 @@
+#include "etcd/server/memory_limit.h"
+
+#include <stdio.h>
+
+/* A file that is missing or says "max" sets no limit. */
+static uint64_t read_limit(const char *mount, const char *group, const char *name)
+{
+    cleanup_free char *path = xasprintf("%s%s/%s", mount, group, name);
+    FILE *f = fopen(path, "re");
+    char text[32];
+
+    if (!f)
+        return UINT64_MAX;
+    const uint64_t bytes = fgets(text, sizeof text, f) ? strtoull(text, NULL, 10) : 0;
+    fclose(f);
+    return bytes ?: UINT64_MAX;
+}
+
+/* Cuts the group's path down to the root, where a container may have its own group mounted. */
+static uint64_t lowest_limit(const char *mount, char *group, const char *name)
+{
+    uint64_t bytes = UINT64_MAX;
+
+    for (char *end = strchr(group, '\n'); end; end = strrchr(group, '/')) {
+        *end = '\0';
+        const uint64_t limit = read_limit(mount, group, name);
+        bytes = MIN(bytes, limit);
+    }
+    return bytes;
+}
+
+size_t memory_for_response(size_t max)
+{
+    FILE *f = fopen("/proc/self/cgroup", "re");
+    cleanup_free char *line = NULL;
+    size_t cap = 0;
+
+    if (!f)
+        return max;
+    while (getline(&line, &cap, f) > 0) {
+        uint64_t limit = UINT64_MAX;
+        if (strstr(line, ":memory:/"))
+            limit =
+                lowest_limit("/sys/fs/cgroup/memory", strchr(line, '/'), "memory.limit_in_bytes");
+        else if (strstr(line, "0::/") == line)
+            limit = lowest_limit("/sys/fs/cgroup", strchr(line, '/'), "memory.max");
+        max = MIN((uint64_t)max, limit / 2);
+    }
+    fclose(f);
+    return max;
+}
