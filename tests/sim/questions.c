@@ -44,6 +44,10 @@ static void reply(struct http_exchange *x, int status, const struct http_header 
         return;
     q->status = status;
     q->answer = copy_of(body);
+    /* In some lives, members seem to be of release 0.3 to each other, and compare hashes. */
+    char *sums = body.n ? memmem(q->answer.p, body.n, "\"sums\"", 6) : NULL;
+    if (sums && l->seed % 3 == 2)
+        sums[1] = '-';
     struct event *e = event_add(l, node_now(q->to) + network_delay_ns(l), on_end, q->from);
     e->a = (uintptr_t)q;
     e->b = true;
