@@ -1,4 +1,7 @@
 #include <sys/mman.h>
+#include <sys/stat.h>
+
+#include <fcntl.h>
 
 #include "base/lmdb_pages.h"
 #include "base/map_fault.h"
@@ -15,8 +18,12 @@ static uint64_t whole_steps(const struct db *db)
 void db_pages_begin(struct db *db)
 {
     uintptr_t end;
+    struct statx st;
 
     if (!map_find(db->fd, &db->map, &end) || end - db->map < db->map_bytes)
+        db->map = 0;
+    /* With DAX there is no page cache, so no fetch would ever make a page count as cached. */
+    if (statx(db->fd, "", AT_EMPTY_PATH, 0, &st) == 0 && (st.stx_attributes & STATX_ATTR_DAX))
         db->map = 0;
     db->released_end = whole_steps(db);
 }

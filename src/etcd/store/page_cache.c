@@ -144,6 +144,8 @@ static int wait_for(int fd, off_t offset, size_t bytes)
         return -errno;
     const int r = madvise(map, bytes, MADV_POPULATE_READ) < 0 ? -errno : 0;
     munmap(map, bytes);
+    if (r == -EINVAL) /* Linux before 5.14 lacks that advice. The last page usually comes last. */
+        return pread(fd, &(uint8_t){0}, 1, offset + (off_t)bytes - 1) == 1 ? 0 : -EIO;
     return r == -EFAULT ? -EIO : r;
 }
 
