@@ -1,5 +1,7 @@
 #include "etcd/store/db_cache.h"
 
+#include <sys/uio.h>
+
 #include <fcntl.h>
 
 #include "base/lmdb_layout.h"
@@ -23,6 +25,8 @@ struct tree {
 struct db_cache {
     struct page_cache *pages;
     const uint8_t *map;
+    int fd;
+    bool evicting; /* This is the last result of page_cache_expire. */
     struct db_root_page root;
     enum { KNOWN_NOTHING, KNOWN_TREES, KNOWN_WRITABLE } known;
     struct tree trees[DB_TABLES_ALL];
@@ -99,6 +103,7 @@ static bool know_trees(struct db *db, struct page_misses *io)
     if (!db->cache) {
         db->cache = xcalloc(1, sizeof *db->cache);
         db->cache->pages = page_cache_new(db->map, db->map_bytes);
+        db->cache->fd = db->fd;
         db->cache->map = (const uint8_t *)db->map;
     }
     struct db_cache *c = db->cache;
@@ -182,18 +187,21 @@ bool db_value_is_cached(struct db *db, struct slice value, struct page_misses *i
 
 /* --- what every write needs --- */
 
-static void touch(struct db_cache *c, uint64_t first, uint64_t n, struct page_misses *io)
+/* As load, and marks the pages as used. The kernel ignores uses of a mapping with MADV_RANDOM. */
+static const uint8_t *touch(struct db_cache *c, uint64_t first, uint64_t n, struct page_misses *io)
 {
-    const volatile uint8_t *pages = load(c, first, n, io);
+    const uint8_t *pages = load(c, first, n, io);
+    const struct iovec byte = {&(uint8_t){0}, 1};
 
-    for (uint64_t i = 0; pages && i < n; i++)
-        (void)pages[i * c->root.page_bytes];
+    for (uint64_t i = 0; pages && c->evicting && i < n; i++)
+        (void)!preadv2(c->fd, &byte, 1, (off_t)((first + i) * c->root.page_bytes), RWF_NOWAIT);
+    return pages;
 }
 
 static void touch_tree(struct db_cache *c, uint64_t root, unsigned depth, int64_t *io_pages_left,
                        struct page_misses *io)
 {
-    const uint8_t *page = depth < DEPTH_MAX && --*io_pages_left > 0 ? load(c, root, 1, io) : NULL;
+    const uint8_t *page = depth < DEPTH_MAX && --*io_pages_left > 0 ? touch(c, root, 1, io) : NULL;
 
     for (size_t i = 0; i < count_nodes(c, page, BRANCH); i++)
         touch_tree(c, child_at(c, page, i), depth + 1, io_pages_left, io);
@@ -240,6 +248,17 @@ void db_cache_tick(struct db *db)
     db->cache_is_current = false;
     if (db->cache)
         page_cache_tick(db->cache->pages);
+}
+
+void db_cache_expire(struct db *db)
+{
+    struct db_cache *c = db->cache;
+
+    if (!c)
+        return;
+    c->evicting = page_cache_expire(c->pages);
+    for (size_t t = 0; c->evicting && t < DB_TABLES_ALL; t++)
+        c->trees[t].reach = DB_REACH_TABLE;
 }
 
 void db_cache_free(struct db *db)

@@ -37,8 +37,9 @@ bool db_write_is_cached(struct db *db, struct page_misses *io);
 /* While it is on, the answers are about the commit that is the last one now. The event loop goes on
  * reading that one when another thread commits. */
 void db_cache_freeze(struct db *db, bool on);
-/* As page_cache_tick. */
+/* As page_cache_tick and page_cache_expire. */
 void db_cache_tick(struct db *db);
+void db_cache_expire(struct db *db);
 /* Returns a new descriptor of the file for page_cache_fetch, or a negated errno. */
 int db_dup(const struct db *db);
 

@@ -10,6 +10,8 @@ void mvcc_allow(struct mvcc *m, uint64_t steps)
     m->bounded = true;
     m->allowance = steps;
     page_misses_clear(&m->misses);
+    if (m->nonblocking)
+        db_cache_expire(m->db);
     m->ranges_before = m->stats.ranges;
 }
 

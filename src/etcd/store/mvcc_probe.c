@@ -101,5 +101,8 @@ void mvcc_probe_tombstone(struct mvcc *m, struct slice key, struct slice end)
 bool mvcc_may_write(struct mvcc *m)
 {
     page_misses_clear(&m->misses);
-    return !m->nonblocking || db_write_is_cached(m->db, &m->misses);
+    if (!m->nonblocking)
+        return true;
+    db_cache_expire(m->db);
+    return db_write_is_cached(m->db, &m->misses);
 }

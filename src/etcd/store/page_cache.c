@@ -15,7 +15,9 @@
 /* If so many expired answers of one tick all prove to be still right, the kernel is not evicting
  * the file, and the others are trusted too. This bounds the cost for a store that fits in memory.
  */
-#define RECHECKS_MAX  128
+#define RECHECKS_MAX 128
+/* For five seconds after a miss or an eviction, more evictions are likely. */
+#define WARY_TICKS    50
 #define RUN_PAGES_MAX 64 /* Neighbouring misses are joined up to this length. */
 /* Beyond so many pages no further run is noted, or a fetch could evict its own first pages. */
 #define FETCH_PAGES_MAX 1024
@@ -34,6 +36,7 @@ struct page_cache {
     uint32_t tick;
     uint32_t evicted_tick; /* An eviction was last noticed then. */
     unsigned rechecks;
+    unsigned wary_ticks; /* For so many more ticks, page_cache_expire takes effect. */
     struct group groups[GROUPS];
 };
 
@@ -86,6 +89,13 @@ void page_cache_tick(struct page_cache *c)
 {
     c->tick++;
     c->rechecks = 0;
+    c->wary_ticks -= c->wary_ticks > 0;
+}
+
+bool page_cache_expire(struct page_cache *c)
+{
+    c->tick += c->wary_ticks > 0;
+    return c->wary_ticks > 0;
 }
 
 /* Without an answer the pages count as cached, so that the work goes on and at worst waits. */
@@ -103,7 +113,8 @@ static uint64_t ask_kernel(const struct page_cache *c, uint64_t first)
 
 static bool is_trusted(const struct page_cache *c, const struct group *g)
 {
-    return g->tick == c->tick || (c->rechecks >= RECHECKS_MAX && g->tick > c->evicted_tick);
+    return g->tick == c->tick ||
+           (!c->wary_ticks && c->rechecks >= RECHECKS_MAX && g->tick > c->evicted_tick);
 }
 
 static bool has_page(struct page_cache *c, uint64_t page)
@@ -119,6 +130,8 @@ static bool has_page(struct page_cache *c, uint64_t page)
     c->rechecks += (before & bit) != 0;
     if (before & ~cached) /* Other pages have probably gone too, so all answers expire. */
         c->evicted_tick = c->tick++;
+    if ((before | bit) & ~cached)
+        c->wary_ticks = WARY_TICKS;
     *g = (struct group){cached, number, c->tick};
     return g->cached & bit;
 }

@@ -42,6 +42,9 @@ bool page_cache_is_supported(void);
 struct page_cache *page_cache_new(uintptr_t map, uint64_t map_bytes);
 /* Lets the remembered answers expire. It is to be called about ten times a second. */
 void page_cache_tick(struct page_cache *c);
+/* Before each operation: does the same, but only while evictions are likely, and returns that.
+ */
+bool page_cache_expire(struct page_cache *c);
 /* Returns whether these bytes of the file are cached, and else adds their pages to *io. */
 bool page_cache_has(struct page_cache *c, uint64_t offset, uint64_t bytes, struct page_misses *io);
 /* Reads pages of the file into the cache, and blocks until they are there. Any thread may call it.

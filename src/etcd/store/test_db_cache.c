@@ -85,7 +85,12 @@ static void old_answers_are_trusted_only_while_nothing_is_evicted(void **state)
     assert_int_equal(calls, 128);
     for (size_t group = 50; group < 1000; group += 100)
         absent[group * 64] = true;
+    assert_false(page_cache_expire(c));
     assert_int_equal(count_missing(c), 10);
+    absent[(size_t)999 * 64] = true;
+    assert_true(page_cache_expire(c));
+    assert_false(
+        page_cache_has(c, (uint64_t)getpagesize() * 999 * 64, 1, &(struct page_misses){0}));
 }
 
 static void a_get_fetches_one_page_for_each_level(void **state)
