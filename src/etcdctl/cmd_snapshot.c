@@ -78,8 +78,11 @@ static int receive_part(struct received *in, const Etcdserverpb__SnapshotRespons
     struct slice blob = slice_of(part->blob.data, part->blob.len);
     int r = file_write_fd(in->fd, blob);
 
-    if (r == 0 && in->bytes % WRITE_BACK_BYTES + blob.n >= WRITE_BACK_BYTES)
+    if (r == 0 && in->bytes % WRITE_BACK_BYTES + blob.n >= WRITE_BACK_BYTES) {
         r = file_write_back(in->fd);
+        /* A large file would otherwise evict that member's pages from the cache. */
+        (void)posix_fadvise(in->fd, 0, 0, POSIX_FADV_DONTNEED);
+    }
     in->remaining = part->remaining_bytes;
     in->bytes += blob.n;
     if (*part->version)
