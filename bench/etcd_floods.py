@@ -3,12 +3,12 @@ import subprocess
 import sys
 import tempfile
 import time
+from typing import Any
 
-import grpc
+import grpc  # type: ignore
 
-from etcd_users import add_users, log_in
-from harness.api import METHODS, message, op_put
-from harness.server import Server, metric
+from harness.api import METHODS, message, op_put  # type: ignore
+from harness.server import Server, metric  # type: ignore
 
 SECONDS = 3
 # The method, its request, the connections, and the calls that each keeps open.
@@ -20,7 +20,11 @@ FLOODS = {
 }
 
 
-def probe(api, token):
+def log_in(api: Any, user: str) -> str:
+    return str(api.Authenticate(name=user, password=user).token)
+
+
+def probe(api: Any, token: str) -> tuple[list[float], int]:
     """The sorted milliseconds of a put and a read, and how many were refused."""
     took, refused, end = [], 0, time.monotonic() + SECONDS
     while (began := time.monotonic()) < end:
@@ -34,18 +38,22 @@ def probe(api, token):
     return sorted(took), refused
 
 
-def measure(binary, method, fields, connections, calls):
+def measure(binary: str, method: str, fields: Any, connections: int, calls: int) -> str:
     with Server(binary, args=["--bcrypt-cost=4", "--quota-backend-bytes=8000000000"]) as server, tempfile.NamedTemporaryFile(buffering=0) as file:
         api = server.start().api
         for first in range(0, 1000, 100):
             api.Txn(success=[op_put(b"bench/list/%d" % i) for i in range(first, first + 100)])
-        add_users(api)
+        for name in "root", "app":
+            api.UserAdd(name=name, password=name)
+            api.RoleAdd(name=name)
+            api.UserGrantRole(user=name, role=name)
+        api.RoleGrantPermission(name="app", perm=dict(permType="READWRITE", key=b"bench/", range_end=b"bench0"))
         api.AuthEnable()
         root, (path, request, _) = log_in(api, "root"), METHODS[method]
         body = message(request)(**fields).SerializeToString()
         file.write(b"\0" + len(body).to_bytes(4, "big") + body)
         with subprocess.Popen(["h2load", "-D60", f"-c{connections}", f"-m{calls}", "-d", file.name, "-Hcontent-type: application/grpc",
-                               f"-Htoken: {log_in(api)}", server.url + path], stdout=subprocess.DEVNULL) as flood:
+                               f"-Htoken: {log_in(api, 'app')}", server.url + path], stdout=subprocess.DEVNULL) as flood:
             try:
                 time.sleep(2)
                 took, refused = probe(api, root)

@@ -53,8 +53,8 @@ static void print_stack(const struct stack *s)
     for (size_t i = 0; i < s->n; i++)
         buf_printf(&command, " %" PRIxPTR, s->frames[i] - 1 - (uintptr_t)_r_debug.r_map->l_addr);
     buf_append_str(&command, " | grep -v '^?' >&2");
-    if (system(buf_cstr(&command)) != 0)
-        fputs("a backtrace needs addr2line and a program with symbols\n", stderr);
+    if (system(buf_cstr(&command)) != 0) /* NOLINT(cert-env33-c) */
+        (void)fputs("a backtrace needs addr2line and a program with symbols\n", stderr);
 }
 
 void check_loop_read(struct node *n, size_t page)

@@ -12,7 +12,7 @@ static uint64_t read_limit(const char *mount, const char *group, const char *nam
     if (!f)
         return UINT64_MAX;
     const uint64_t bytes = fgets(text, sizeof text, f) ? strtoull(text, NULL, 10) : 0;
-    fclose(f);
+    (void)fclose(f);
     return bytes ?: UINT64_MAX;
 }
 
@@ -46,6 +46,6 @@ size_t memory_for_response(size_t max)
             limit = lowest_limit("/sys/fs/cgroup", strchr(line, '/'), "memory.max");
         max = MIN((uint64_t)max, limit / 2);
     }
-    fclose(f);
+    (void)fclose(f);
     return max;
 }

@@ -67,7 +67,7 @@ static int add_each(const struct table_reader *r, int64_t first, int64_t last, a
                     uint64_t *io)
 {
     cleanup_history_iter struct history_iter it = {0};
-    struct history_record rec;
+    struct history_record rec = {0};
     int rc = history_iter_init(&it, r) ?: history_iter_seek(&it, (struct rev){first, 0}, &rec);
 
     while (rc > 0 && rec.rev.main <= last)
