@@ -57,7 +57,8 @@ def etcd(_):
         def scrape():
             server.api.Put(key=b"k", value=b"v")
             return page(server.port)
-        server.start()
+        server.start().api.RoleAdd(name="stead-quota:prefix:1000000:app/")
+        until(lambda: "stead_quota_used_bytes" in page(server.port))
         yield scrape
 
 
