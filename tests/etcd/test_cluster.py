@@ -136,10 +136,11 @@ def test_a_leader_outlasts_a_slow_backend_but_not_a_hung_one():
         for m in c.members:
             m.may_stall()
         leader, follower = c.start().wait_leader(), c.followers()[0]
+        hung_at = time.monotonic() + 20  # The leader hands over after 20 election timeouts.
         with leader.stalled("snap/db"):
             term = follower.api.Put(key=b"a").header.raft_term
             for _ in range(40):
-                assert follower.api.Put(key=b"a", value=b"x" * 1_000_000).header.raft_term == term
+                assert follower.api.Put(key=b"a", value=b"x" * 1_000_000).header.raft_term == term or time.monotonic() > hung_at
                 time.sleep(0.1)
             eventually(lambda: follower.api.Status().raftTerm > term, timeout=30)
             assert "a sync of the backend does not finish" in leader.log

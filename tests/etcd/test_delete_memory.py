@@ -17,7 +17,8 @@ from harness.wait import PATIENCE_S
 
 pytestmark = [needs_ours, pytest.mark.slow]
 
-COUNT, BATCH, LEASE = 100000, 2000, 7
+SANITIZED = "asan" in etcd_binary()  # Its memory says nothing, so the keys need only make a large write.
+COUNT, BATCH, LEASE = 30000 if SANITIZED else 100000, 2000, 7
 JOBS = dict(key=b"in/jobs/", range_end=b"in/jobs0")
 ARGS = (*CHEAP, f"--max-txn-ops={BATCH}")
 FIXED_MIB = 32  # This holds a second memtable and the dirty pages. The keys alone have 38 MiB.
@@ -66,7 +67,7 @@ def grows_by_at_most(server, mib):
         over.set()
         thread.join()
     print("MiB more:", max(samples) - samples[0])
-    assert max(samples) - samples[0] <= mib or "asan" in etcd_binary()
+    assert max(samples) - samples[0] <= mib or SANITIZED
 
 
 def test_in_a_transaction(full):

@@ -8,6 +8,14 @@
 
 #define DIRTY_PAGES_MAX (1u << 17) /* This is LMDB's MDB_IDL_UM_SIZE. */
 
+/* LMDB 0.9.24 never frees a transaction's list of spilled pages, which takes up to 1 MiB.
+ * LeakSanitizer asks this function for known leaks. */
+const char *known_leaks(void) __asm__("__lsan_default_suppressions");
+__attribute__((used, visibility("default"))) const char *known_leaks(void)
+{
+    return "leak:mdb_midl_alloc\n";
+}
+
 int db_spill(struct db *db)
 {
     MDB_txn *txn = db_txn(db);
