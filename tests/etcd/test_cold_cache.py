@@ -27,7 +27,10 @@ def evict(server):
     """Does to the backend what the kernel does when memory is short."""
     pid, path = server.process.pid, pathlib.Path(server.data_dir, "member/snap/db")
     before = metric(server, "stead_page_fetches_total")
-    line = next(line for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines() if line.endswith("/snap/db"))
+    maps = pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines()
+    for code in {line.split(maxsplit=5)[5] for line in maps if " r-xp " in line and " /" in line}:
+        pathlib.Path(code).read_bytes()  # A fault on the program's own code would count too.
+    line = next(line for line in maps if line.endswith("/snap/db"))
     with open(os.pidfd_open(pid)) as process, path.open() as file:
         os.fsync(file.fileno())
         span = (ctypes.c_size_t * 2)(int(line.split("-")[0], 16), path.stat().st_size)

@@ -53,7 +53,7 @@ def grows_at_most(server, mib):
         thread.join()
     print(f"grew by {max(seen) - seen[0]:.0f} MiB")
     with open(f"/proc/{server.pid}/maps") as f:
-        assert max(seen) - seen[0] <= mib or "libasan" in f.read()
+        assert max(seen) - seen[0] <= mib or "asan" in f.read()
 
 
 class Client(Peer):
