@@ -21,6 +21,8 @@ static void (*const accepted[])(void) = {
     BELOW(server_v2_note_index),
     BELOW(server_v2_may_write),
     BELOW(server_v2_propose),
+    /* After merges in the open transaction, a page may have another neighbour than was checked. */
+    BELOW(db_del),
     BELOW(apply_member_change), /* Raft cannot go on before a change of members is applied. */
     /* Admission needs the old size for ignore_value. Once a member has missed any page, its
        handlers fetch that first. */

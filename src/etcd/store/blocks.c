@@ -213,14 +213,17 @@ void blocks_probe(const struct blocks *b, const struct table_reader *r, struct s
 {
     cleanup_cursor MDB_cursor *c = NULL;
     struct block block;
+    /* Long keys bypass the memtable, so one write may add several after their probes. */
+    const uint32_t others = key.n > INDEX_KEY_INLINE_MAX ? b->max / 4 : 0;
 
-    if (open_cursor(r, &c) < 0 || find(r, c, key, &block) < 0 || block.records < b->max)
+    if (open_cursor(r, &c) < 0 || find(r, c, key, &block) < 0 || block.records + others < b->max)
         return;
     /* One more record splits the block, which reads its first half. */
     cleanup_index_iter struct index_iter it = {0};
     struct index_entry entry;
     if (index_iter_init(&it, r, begin_of(&block), SLICE_LIT("\0")) == 0)
-        while (index_iter_next(&it, &key, &entry) > 0 && it.records <= block.records / 2 + 1)
+        while (index_iter_next(&it, &key, &entry) > 0 &&
+               it.records <= MAX(block.records, b->max) / 2 + 1)
             ;
 }
 
