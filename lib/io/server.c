@@ -1,6 +1,7 @@
 #include "io/server.h"
 
 #include <fcntl.h>
+#include <linux/filter.h>
 #include <malloc.h>
 #include <signal.h>
 
@@ -247,6 +248,18 @@ static int bind_to(uv_tcp_t *tcp, const struct sockaddr_storage *addr, bool reus
     return uv_tcp_bind(tcp, (const struct sockaddr *)addr, 0);
 }
 
+/* Without this, a client that connects between listen(2) and shutdown(2) is accepted and reset. */
+static void drop_all_packets(uv_tcp_t *tcp)
+{
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    const struct sock_fprog filter = {1, &drop};
+    int fd;
+
+    if (uv_fileno((uv_handle_t *)tcp, &fd) == 0)
+        (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter);
+}
+
+/* If cb is NULL, nobody can connect. */
 static int listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, bool reuse_port,
                      uv_connection_cb cb, struct err *e)
 {
@@ -260,6 +273,8 @@ static int listen_on(uv_tcp_t *tcp, const char *host, uint16_t port, bool reuse_
         uv_ip4_addr("0.0.0.0", port, (struct sockaddr_in *)&addr);
         r = bind_to(tcp, &addr, reuse_port);
     }
+    if (r == 0 && !cb)
+        drop_all_packets(tcp);
     if (r == 0)
         r = uv_listen((uv_stream_t *)tcp, BACKLOG, cb);
     return r < 0 ? err_set(e, r, "listen on '%s:%u'", host, (unsigned)port) : 0;

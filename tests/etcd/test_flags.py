@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import socket
 import subprocess
@@ -348,6 +349,21 @@ def test_port_in_use_names_the_port(new_server):
         s.spawn()
         assert s.wait_exit() > 0, "a failure to start is an exit status, not a signal"
     assert str(s.port) in s.log
+
+
+@needs_ours
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
+def test_first_connection_to_a_starting_server_is_served(new_server):
+    s = new_server(env={"LSAN_OPTIONS": "detect_leaks=0"})  # LSan does not work under strace.
+    command = s.command()
+    s.command = lambda: ["strace", "-D", "-o", "/dev/null", "-e", "trace=listen", "-e", "inject=listen:delay_exit=300ms", *command]
+    s.spawn()
+    with socket.socket() as client:
+        until(lambda: client.connect_ex((s.host, s.port)) == 0)
+        client.sendall(b"GET /version HTTP/1.0\r\n\r\n")
+        assert b" 200 " in client.recv(100)
+    s.wait_ready()
 
 
 def test_data_directory_that_cannot_be_made_is_said(new_server):
