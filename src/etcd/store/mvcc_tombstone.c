@@ -305,8 +305,15 @@ void mvcc_probe_uncover(struct mvcc *m, const struct table_reader *r, struct sli
     if (!r->written || key.n > INDEX_KEY_INLINE_MAX ||
         !range_tombstone_covers(r->tombstone, key, old))
         return;
-    if (rank_of(m, r, key, &sub) == 0)
-        probe_tombstone(m, r, key, old, sub);
+    if (rank_of(m, r, key, &sub) < 0)
+        return;
+    probe_tombstone(m, r, key, old, sub);
+    /* The put then follows the tombstone, whose links lead to other records than the old ones. */
+    struct table_reader at_delete = *r;
+    struct index_entry tombstone = {0};
+    at_delete.compact_rev = m->s.tombstone.compact_rev;
+    if (links_extend(&at_delete, old, &(struct history_record){.key = key}, &tombstone) == 0)
+        mvcc_probe_version(m, r, key, &tombstone);
 }
 
 int mvcc_uncover(struct mvcc *m, struct slice key)

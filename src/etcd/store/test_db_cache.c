@@ -187,6 +187,31 @@ static void an_expansion_ends_although_its_values_do_not_fit_the_cache(void **st
     store_free(&s);
 }
 
+static void a_put_under_a_range_tombstone_probes_the_links_of_both(void **state)
+{
+    static const uint8_t large[200000];
+    size_t cached_bytes = 0;
+    struct store s;
+    int64_t deleted;
+
+    store_new(&s);
+    store_put(&s, key_of(0), slice_of(large, sizeof large), 0); /* The put will link to this. */
+    store_put(&s, key_of(0), SLICE_LIT("small"), 0);
+    store_put(&s, SLICE_LIT("other"), SLICE_LIT("small"), 0);
+    assert_int_equal(mvcc_tombstone_range(s.m, SLICE_LIT("k/"), SLICE_LIT("k0"), &deleted), 0);
+    store_checkpoint(&s);
+    mvcc_set_nonblocking(s.m, true);
+    map = s.db->map;
+    evict(&s);
+    do
+        mvcc_probe_write(s.m, key_of(0), 0);
+    while (fetch(mvcc_misses(s.m)));
+    for (size_t i = 0; i < sizeof absent; i++)
+        cached_bytes += absent[i] ? 0 : (size_t)getpagesize();
+    assert_true(cached_bytes > sizeof large);
+    store_free(&s);
+}
+
 static void damaged_pages_count_as_cached(void **state)
 {
     const uint64_t size = (uint64_t)getpagesize();
@@ -235,6 +260,7 @@ int main(void)
         cmocka_unit_test(the_memtable_stays_bounded_if_its_upkeep_gets_no_pages),
         cmocka_unit_test(a_cold_compaction_removes_the_same_records),
         cmocka_unit_test(an_expansion_ends_although_its_values_do_not_fit_the_cache),
+        cmocka_unit_test(a_put_under_a_range_tombstone_probes_the_links_of_both),
         cmocka_unit_test(damaged_pages_count_as_cached),
         cmocka_unit_test(a_filter_that_kills_for_mincore_is_noticed),
     };
