@@ -61,7 +61,8 @@ bool apply_rights_are_cached(const struct apply_ctx *x, const Steadpb__RaftReque
 /* Whether applying it now would take longer than to write so many keys. Takes less than that, and
  * changes nothing. Afterwards mvcc_misses has the uncached pages that the request needs. While
  * there are any, the result of this function and of the next is only a guess. */
-bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);
+bool apply_takes_long(struct mvcc *m, const struct auth *a, const Steadpb__RaftRequest *req,
+                      uint64_t keys);
 /* Returns whether such a request is a delete or a revocation that a range tombstone can do now. */
 bool apply_may_tombstone(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys);
 /* The members as they stand in x->cluster, into the store: after each change of them. */

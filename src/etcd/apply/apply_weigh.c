@@ -13,6 +13,7 @@
 
 struct scales {
     struct mvcc *mvcc;
+    struct owner owner;
     struct arena arena;
     struct mvcc_range_result found; /* by the last range */
     uint64_t puts;                  /* so far: each later range may find them all */
@@ -48,17 +49,15 @@ static bool removal_fits(struct scales *w, struct slice key)
 }
 
 /* The count is quick to tell of many keys; the walk tells of large values and of deleted keys. */
-static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest *r)
+static bool delete_range_fits(struct scales *w, struct slice key, struct slice end, bool prev_kv)
 {
-    struct slice key = pb_slice(r->key), end = pb_slice(r->range_end);
-
     if (end.n == 0) {
-        probe_change(w->mvcc, key, r->prev_kv, 0);
+        probe_change(w->mvcc, key, prev_kv, 0);
         return mvcc_spend(w->mvcc, WRITE_STEPS);
     }
     if (!range_fits(w, (struct mvcc_range){key, end, .count_only = true}) ||
         !mvcc_spend(w->mvcc, (uint64_t)w->found.count * (WRITE_STEPS - 1)) ||
-        !range_fits(w, (struct mvcc_range){key, end, .keys_only = !r->prev_kv}))
+        !range_fits(w, (struct mvcc_range){key, end, .keys_only = !prev_kv}))
         return false;
     if (key.n) /* Every delete of a range counts its keys as a range tombstone does. */
         mvcc_probe_tombstone(w->mvcc, key, end);
@@ -68,9 +67,30 @@ static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest
     return true;
 }
 
-static void probe_put(struct mvcc *m, const Etcdserverpb__PutRequest *r)
+static bool delete_fits(struct scales *w, const Etcdserverpb__DeleteRangeRequest *r)
 {
-    probe_change(m, pb_slice(r->key), r->prev_kv || r->ignore_value || r->ignore_lease, r->lease);
+    const struct slice key = pb_slice(r->key), end = pb_slice(r->range_end);
+    cleanup_buf struct buf from = {.max = SIZE_MAX}, to = {.max = SIZE_MAX};
+
+    return delete_range_fits(w, key, end, r->prev_kv) &&
+           (!owner_records_of_delete(&w->owner, key, end, &from, &to) ||
+            delete_range_fits(w, buf_slice(&from), buf_slice(&to), false));
+}
+
+/* Returns false if the put would first have to expand a range tombstone. */
+static bool probe_put(struct scales *w, const Etcdserverpb__PutRequest *r)
+{
+    const struct slice key = pb_slice(r->key);
+    cleanup_buf struct buf record = {.max = SIZE_MAX};
+
+    probe_change(w->mvcc, key, r->prev_kv || r->ignore_value || r->ignore_lease, r->lease);
+    /* With ignore_lease, the key is assumed to have a lease. */
+    if (owner_record_of_put(&w->owner, key, r->lease ?: r->ignore_lease, &record)) {
+        mvcc_probe_write(w->mvcc, buf_slice(&record), r->lease);
+        if (mvcc_put_expands(w->mvcc, buf_slice(&record)))
+            return false;
+    }
+    return !mvcc_put_expands(w->mvcc, key);
 }
 
 static bool put_fits(struct scales *w, const Etcdserverpb__PutRequest *r)
@@ -78,8 +98,7 @@ static bool put_fits(struct scales *w, const Etcdserverpb__PutRequest *r)
     const struct slice key = pb_slice(r->key);
 
     w->puts++;
-    probe_put(w->mvcc, r);
-    return !mvcc_put_expands(w->mvcc, key) &&
+    return probe_put(w, r) &&
            mvcc_spend(w->mvcc,
                       mvcc_events_are_due(w->mvcc, key, SLICE_EMPTY) ? UNCOVER_STEPS : WRITE_STEPS);
 }
@@ -137,8 +156,7 @@ static bool request_fits(struct scales *w, const Steadpb__RaftRequest *req)
 {
     switch (req->request_case) {
     case STEADPB__RAFT_REQUEST__REQUEST_PUT:
-        probe_put(w->mvcc, req->put);
-        return !mvcc_put_expands(w->mvcc, pb_slice(req->put->key));
+        return probe_put(w, req->put);
     case STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE:
         return delete_fits(w, req->delete_range);
     case STEADPB__RAFT_REQUEST__REQUEST_TXN:
@@ -157,9 +175,10 @@ static bool request_fits(struct scales *w, const Steadpb__RaftRequest *req)
     }
 }
 
-bool apply_takes_long(struct mvcc *m, const Steadpb__RaftRequest *req, uint64_t keys)
+bool apply_takes_long(struct mvcc *m, const struct auth *a, const Steadpb__RaftRequest *req,
+                      uint64_t keys)
 {
-    struct scales w = {.mvcc = m};
+    struct scales w = {.mvcc = m, .owner = apply_owner(a, req)};
 
     arena_init(&w.arena, SIZE_MAX); /* the allowance bounds it */
     mvcc_allow(m, keys * WRITE_STEPS);

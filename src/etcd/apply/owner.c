@@ -1,6 +1,5 @@
 #include "etcd/apply/owner.h"
 
-#include "base/buf.h"
 #include "etcd/auth/spans.h"
 #include "wire/etcd_owners.h"
 #include "wire/pb/pb.h"
@@ -77,24 +76,45 @@ int owner_may_change(const struct owner *o, struct mvcc *m, struct slice key, st
     return mvcc_each(m, key, end, false, check_owns, &(struct ownership){o, m});
 }
 
-int owner_note_put(const struct owner *o, struct mvcc *m, struct slice key, int64_t lease)
+bool owner_record_of_put(const struct owner *o, struct slice key, int64_t lease, struct buf *out)
 {
     /* What root writes without a lease is configuration, which must outlast its writer. */
     if (!overlaps(o->role, key, SLICE_EMPTY) || !(o->confined || lease) || key.n > OWNERS_KEY_MAX)
-        return 0;
-    cleanup_buf struct buf name = {.max = SIZE_MAX};
-    return mvcc_put(m, record_key(key, &name), o->name, lease, NULL);
+        return false;
+    record_key(key, out);
+    return true;
 }
 
 /* Other users' deletes leave the records, because each member decides for itself whether a range
  * tombstone does such a delete. */
-int owner_note_delete(const struct owner *o, struct mvcc *m, struct slice key, struct slice end)
+bool owner_records_of_delete(const struct owner *o, struct slice key, struct slice end,
+                             struct buf *out_key, struct buf *out_end)
 {
     if (!owner_is_confined(o, key, end))
+        return false;
+    record_key(key, out_key);
+    if (slice_eq(end, SLICE_LIT("\0")))
+        buf_append_str(out_end, OWNERS_END);
+    else if (end.n)
+        record_key(end, out_end);
+    return true;
+}
+
+int owner_note_put(const struct owner *o, struct mvcc *m, struct slice key, int64_t lease)
+{
+    cleanup_buf struct buf name = {.max = SIZE_MAX};
+
+    if (!owner_record_of_put(o, key, lease, &name))
         return 0;
+    return mvcc_put(m, buf_slice(&name), o->name, lease, NULL);
+}
+
+int owner_note_delete(const struct owner *o, struct mvcc *m, struct slice key, struct slice end)
+{
     cleanup_buf struct buf from = {.max = SIZE_MAX}, to = {.max = SIZE_MAX};
     int64_t deleted;
-    if (end.n)
-        end = slice_eq(end, SLICE_LIT("\0")) ? SLICE_LIT(OWNERS_END) : record_key(end, &to);
-    return mvcc_delete_range(m, record_key(key, &from), end, &deleted, NULL);
+
+    if (!owner_records_of_delete(o, key, end, &from, &to))
+        return 0;
+    return mvcc_delete_range(m, buf_slice(&from), buf_slice(&to), &deleted, NULL);
 }

@@ -7,6 +7,7 @@
 #ifndef ETCD_OWNER_H
 #define ETCD_OWNER_H
 
+#include "base/buf.h"
 #include "etcd/auth/auth.h"
 #include "etcd/store/mvcc.h"
 
@@ -24,6 +25,11 @@ bool owner_is_confined(const struct owner *o, struct slice key, struct slice end
 /* Returns ERR_PERMISSION_DENIED if the range has a key that the user would have to own and does
  * not, or is one key that is too long to be owned. */
 int owner_may_change(const struct owner *o, struct mvcc *m, struct slice key, struct slice end);
+
+/* These return whether a put or a delete changes records, and then append their key or range. */
+bool owner_record_of_put(const struct owner *o, struct slice key, int64_t lease, struct buf *out);
+bool owner_records_of_delete(const struct owner *o, struct slice key, struct slice end,
+                             struct buf *out_key, struct buf *out_end);
 
 /* These update the records, within the write that has put or deleted the keys. */
 int owner_note_put(const struct owner *o, struct mvcc *m, struct slice key, int64_t lease);

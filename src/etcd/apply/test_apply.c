@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "etcd/apply/apply.h"
+#include "wire/etcd_owners.h"
 #include "wire/pb/pb.h"
 
 /* A store in a temporary directory, and the requests of a test applied to it one by one. */
@@ -475,6 +476,38 @@ static void alarms_survive_their_stored_form(void **state)
     assert_int_equal(alarm_decode(&b, slice_of(bytes, n - 1)), ERR_DATA_DAMAGED);
 }
 
+static int keep_nothing(void *ctx, enum auth_kind kind, struct slice name, struct slice record)
+{
+    return 0;
+}
+
+static void the_dry_run_includes_the_records_of_owners(void **state)
+{
+    struct fixture *f = *state;
+    const struct auth_edit edit = {f->auth, keep_nothing};
+    const struct slice role = SLICE_LIT(OWNERS_ROLE_PREFIX "workers");
+    Authpb__Permission owned = AUTHPB__PERMISSION__INIT;
+    Etcdserverpb__PutRequest p = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__DeleteRangeRequest d = ETCDSERVERPB__DELETE_RANGE_REQUEST__INIT;
+    Steadpb__RaftHeader header = STEADPB__RAFT_HEADER__INIT;
+    Steadpb__RaftRequest r[2] = {
+        {.request_case = STEADPB__RAFT_REQUEST__REQUEST_PUT, .put = &p},
+        {.request_case = STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE, .delete_range = &d}};
+
+    owned.key = p.key = d.key = PB_BYTES(SLICE_LIT("k"));
+    header.username = PB_BYTES(SLICE_LIT("workers.w"));
+    assert_int_equal(grant(f, 7, 60) ?: put(f, OWNERS_PREFIX "k", "w", 7), 0);
+    mvcc_tombstone_lease(f->mvcc, 7);
+    assert_int_equal(auth_user_add(&edit, AUTH_ROOT, SLICE_LIT("hash"), NULL), 0);
+    assert_int_equal(auth_user_grant(&edit, AUTH_ROOT, AUTH_ROOT) ?: auth_enable(&edit), 0);
+    assert_int_equal(auth_role_add(&edit, role) ?: auth_role_grant(&edit, role, &owned), 0);
+    for (size_t i = 0; i < ARRAY_LEN(r); i++) {
+        assert_false(apply_takes_long(f->mvcc, f->auth, &r[i], 1));
+        r[i].header = &header;
+        assert_true(apply_takes_long(f->mvcc, f->auth, &r[i], 1));
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -492,6 +525,7 @@ int main(void)
         T(a_delete_of_many_small_pairs_answers_with_them),
         T(a_delete_without_memory_is_refused_or_done),
         T(a_standing_alarm_refuses_what_adds_data),
+        T(the_dry_run_includes_the_records_of_owners),
         T(alarms_survive_their_stored_form),
     };
 

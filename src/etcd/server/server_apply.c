@@ -130,7 +130,7 @@ static bool apply_entry(struct server *s, const struct raft_entry *e, bool also_
     const Steadpb__RaftRequest *req = unpack(s, e);
     if (!also_large && s->started) {
         const bool is_large = apply_rights_are_cached(&x, req) &&
-                              apply_takes_long(s->mvcc, req, s->machine->large_keys);
+                              apply_takes_long(s->mvcc, s->auth, req, s->machine->large_keys);
         x.tombstones = is_large && !s->stopping && server_may_tombstone(s, req);
         const int r = mvcc_make_room(s->mvcc);
         if (r < 0 && r != -EWOULDBLOCK)

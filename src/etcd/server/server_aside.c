@@ -271,7 +271,7 @@ static void fetch_pages(struct server *s, const struct later *first)
          it != &s->large.later && all->n < PAGE_MISSES_AHEAD && server_now_ns(s) < deadline_ns;
          it = it->next) {
         const Steadpb__RaftRequest *req = request_of(s, container_of(it, struct later, link));
-        if (!req || apply_takes_long(s->mvcc, req, s->machine->large_keys))
+        if (!req || apply_takes_long(s->mvcc, s->auth, req, s->machine->large_keys))
             break;
         for (size_t i = 0; i < found->n; i++)
             page_misses_add(all, found->runs[i]);

@@ -142,7 +142,7 @@ bool server_prefetch_write(struct server *s, Steadpb__RaftRequest__RequestCase w
     if (server_now_ns(s) >= s->fetches.cold_until_ns && !server_disk_full(s) &&
         what != STEADPB__RAFT_REQUEST__REQUEST_DELETE_RANGE)
         return false;
-    (void)apply_takes_long(s->mvcc, &req, s->machine->large_keys);
+    (void)apply_takes_long(s->mvcc, s->auth, &req, s->machine->large_keys);
     return server_await_pages(s, w);
 }
 
