@@ -38,3 +38,25 @@ def test_during_an_alarm_a_revocation_says_what_to_do_and_sealing_works(etcd, jo
     etcd.api.Alarm(action="DEACTIVATE", **alarm)
     active(node.unseal())
     c.must(c.write("auth/token/revoke", token=leaked))
+
+
+@pytest.mark.slow
+def test_a_fleets_machine_cannot_fill_etcd_through_vault(join):
+    with Server(args=["--quota-backend-bytes=64000000"]) as etcd:
+        c = join(etcd.start().url).client
+        c.must(c.write("sys/auth/userpass", type="userpass"))
+
+        def login(name):
+            return c.write(f"auth/userpass/login/{name}", password="p")
+
+        for name in "ab":
+            c.must(c.write(f"auth/userpass/users/{name}", password="p", token_policies="stead-machines"))
+        flooder = login("a").auth["client_token"]
+        for path, size in ("cubbyhole/x", 500_000), ("cubbyhole/x", 20_000), ("sys/wrapping/wrap", 1000):
+            responses = (c.write(path, by=flooder, headers={"X-Vault-Wrap-TTL": "1h"}, v="x" * size) for _ in range(5000))
+            assert "no space" in next(r for r in responses if r.status == 500).errors[0]
+        assert any(login("a").status == 500 for _ in range(20))
+        assert 0.6 < etcd.api.Status().dbSizeInUse / 64e6 < 0.8
+        c.must(c.write("cubbyhole/x", by=login("b").auth["client_token"], v="x" * 500_000))
+        c.must(c.write("kv/a", v="x" * 500_000))
+        c.must(c.write("auth/token/revoke-self", by=flooder))

@@ -1,9 +1,12 @@
 #include "vault/server/priority.h"
 
 #include <fnmatch.h>
+#include <pthread.h>
 
+#include "base/clock.h"
 #include "vault/core/engine.h"
 #include "vault/core/mount.h"
+#include "vault/core/names.h"
 #include "vault/core/token_data.h"
 
 /* An engine's type or "*", and a glob for the route's pattern, so no name that a client chooses can
@@ -64,4 +67,45 @@ enum write_priority request_priority(const struct request *rq)
             fnmatch(writes[i].pattern, rq->route->pattern, 0) == 0)
             return writes[i].priority;
     return engine->auth && rq->op != OP_CREATE ? WRITE_ESSENTIAL : WRITE_DATA;
+}
+
+#define MACHINES_POLICY "stead-machines" /* A fleet gives it to the tokens of its machines. */
+#define MACHINE_DAILY_BYTES                                                                        \
+    (8U << 20)                /* That is a login a minute. A fleet's etcd keeps a day's writes. */
+#define MACHINE_BUCKETS 16384 /* Of 1000 machines, few share a bucket. */
+#define ENTRY_BYTES     1024  /* The least that a write counts for. */
+
+/* A leaky bucket for each machine, stored as the time at which it will be empty. */
+static bool exceeds_daily_bytes(const struct request *rq, struct slice entity_id)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    static uint64_t buckets[MACHINE_BUCKETS];
+    const uint64_t day_ns = 86400 * NS_PER_S, now_ns = clock_mono_ns(&clock_system);
+    const uint64_t bytes = ENTRY_BYTES + store_dirty_bytes(rq->root.txn);
+    uint64_t *empty_ns = &buckets[store_hash(store_of(rq->root.txn), entity_id) % MACHINE_BUCKETS];
+
+    pthread_mutex_lock(&mutex);
+    const uint64_t next_ns = MAX(*empty_ns, now_ns) + bytes * (day_ns / MACHINE_DAILY_BYTES);
+    const bool exceeds = next_ns > now_ns + day_ns;
+    if (!exceeds)
+        *empty_ns = next_ns;
+    pthread_mutex_unlock(&mutex);
+    return exceeds;
+}
+
+enum write_priority response_priority(const struct request *rq, enum write_priority priority,
+                                      const struct auth *auth)
+{
+    const struct token *t = rq->token;
+    const struct slice policy = SLICE_LIT(MACHINES_POLICY);
+
+    if (rq->resp.wrap && !auth) /* Any client can ask for a response to be stored so. */
+        priority = t ? WRITE_DATA : WRITE_BULK;
+    if (priority == WRITE_ESSENTIAL || !store_dirty(rq->root.txn))
+        return priority;
+    if (t && names_has((struct names){t->policies, t->npolicies}, policy))
+        return exceeds_daily_bytes(rq, t->entity_id) ? WRITE_BULK : priority;
+    if (auth && names_has((struct names){auth->policies, auth->npolicies}, policy))
+        return exceeds_daily_bytes(rq, auth->entity_id) ? WRITE_BULK : priority;
+    return priority;
 }

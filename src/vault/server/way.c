@@ -232,18 +232,19 @@ static bool is_login(const struct request *rq)
 
 static int run_handler(struct request *rq)
 {
-    write_priority_set(request_priority(rq));
-    int r = route_run(rq);
+    const enum write_priority priority = request_priority(rq);
 
+    write_priority_set(priority);
+    int r = route_run(rq);
     if (r == 0 && rq->resp.secret)
         r = lease_register(rq);
     if (r == 0 && is_login(rq))
         r = finish_login(rq);
-    bool has_token = rq->resp.auth;
+    const struct auth *auth = rq->resp.auth;
     if (r == 0)
         r = wrap(rq);
-    if (rq->resp.wrap && !has_token) /* Any client can ask for a response to be stored so. */
-        write_priority_set(WRITE_DATA);
+    if (r == 0)
+        write_priority_set(response_priority(rq, priority, auth));
     return r;
 }
 

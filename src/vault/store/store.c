@@ -96,6 +96,11 @@ bool store_dirty(const struct store_txn *t)
     return t->writes.n > 0;
 }
 
+size_t store_dirty_bytes(const struct store_txn *t)
+{
+    return t->bytes;
+}
+
 struct store *store_of(const struct store_txn *t)
 {
     return t->s;

@@ -88,6 +88,7 @@ int store_peek(struct store_txn *t, struct slice key, struct slice *ret);
 int store_put(struct store_txn *t, struct slice key, struct slice value);
 int store_delete(struct store_txn *t, struct slice key); /* absent: fine. 0, -ENOMEM (arena) */
 bool store_dirty(const struct store_txn *t);             /* something to write */
+size_t store_dirty_bytes(const struct store_txn *t);     /* of the keys and values to write */
 
 /* store_rollback takes back the puts and deletes since store_savepoint (0, -ENOMEM, -EIO), and
  * store_release keeps them. Savepoints do not nest. */
