@@ -103,6 +103,27 @@ static int fail_ended(struct channel *c, struct err *e)
     return fail(c, what, e);
 }
 
+/* The password is sent only when sudo asks, because otherwise the command would read it. */
+static int answer_sudo(struct channel *c, struct err *e)
+{
+    const char *prompt = memmem(c->stderr_tail, c->stderr_size, SUDO_PROMPT, strlen(SUDO_PROMPT));
+    const size_t n = strlen(c->sudo_password);
+
+    if (!prompt)
+        return 0;
+    if (c->password_sent) {
+        c->stderr_size = (size_t)(prompt - c->stderr_tail);
+        return fail(c, "sudo has not accepted the password", e);
+    }
+    c->password_sent = true;
+    c->stderr_size = 0;
+    /* Nothing has been sent before, so the socket has room. */
+    if (send(c->fd, c->sudo_password, n, MSG_DONTWAIT | MSG_NOSIGNAL) != (ssize_t)n ||
+        send(c->fd, "\n", 1, MSG_DONTWAIT | MSG_NOSIGNAL) != 1)
+        return fail_ended(c, e);
+    return 0;
+}
+
 static int await(struct channel *c, short events, struct err *e)
 {
     char what[128];
@@ -112,8 +133,9 @@ static int await(struct channel *c, short events, struct err *e)
         poll(p, ARRAY_LEN(p), (int)MIN((c->deadline_ns - now_ns) / NS_PER_MS + 1, 60000ULL));
         if (p[1].revents)
             read_stderr(c);
-        if (p[0].revents)
-            return 0;
+        const int r = c->sudo_password ? answer_sudo(c, e) : 0;
+        if (r < 0 || p[0].revents)
+            return r;
     }
     snprintf(what, sizeof what, "no response within %g s", (double)c->timeout_ns / NS_PER_S);
     return fail(c, what, e);

@@ -11,6 +11,11 @@
 
 #define CHANNEL_STDERR_SIZE 600 /* The last few lines, which leave room in a struct err. */
 
+/* The argument of sudo -p, and what sudo prints for it. They differ, so that an echo of the command
+ * line, as by ssh -v, is not taken for the prompt. */
+#define SUDO_PROMPT_FORMAT "stead-sudo-%%-password:"
+#define SUDO_PROMPT        "stead-sudo-%-password:"
+
 struct channel {
     const char *program; /* For messages. */
     pid_t pid;           /* 0 if there is no child. */
@@ -19,6 +24,8 @@ struct channel {
     uint64_t timeout_ns, deadline_ns;
     char stderr_tail[CHANNEL_STDERR_SIZE];
     size_t stderr_size;
+    const char *sudo_password; /* While it is set, it is sent in response to the first prompt. */
+    bool password_sent;
 };
 
 /* Starts the program with its standard descriptors replaced. `program` must outlive the channel.

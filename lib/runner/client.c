@@ -67,6 +67,7 @@ int runner_open(const struct runner_conf *conf, struct runner **ret, struct err 
     const int rc =
         runner_launch(conf, conf->connect_timeout_ns ?: CONNECT_TIMEOUT_NS, &r->channel, e)
             ?: read_greeting(r, e);
+    r->channel.sudo_password = NULL;
     if (rc < 0) {
         channel_close(&r->channel, 0);
         runner_close(r);

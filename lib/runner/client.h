@@ -16,7 +16,8 @@
 struct runner_conf {
     const char *target;             /* As the user wrote it, such as "ssh://root@web1:2222". */
     const char *const *ssh_options; /* Further arguments for ssh, which end with NULL. */
-    bool sudo;                      /* The runner is started by `sudo -n`. */
+    bool sudo;                      /* The runner is started by sudo. */
+    const char *sudo_password;      /* One line, which is sent once if sudo asks for it. */
     uint64_t connect_timeout_ns;    /* Until the greeting. 0: 30 seconds. */
     uint64_t call_timeout_ns;       /* For a response, on top of its timeout_ms. 0: two minutes. */
     bool batch; /* ssh never prompts, even if there is a terminal, and Ctrl-C does not reach it. */

@@ -2,8 +2,11 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "cli/ask.h"
 
-#define TARGETS_FILE_MAX ((size_t)1 << 20) /* This holds some tens of thousands of names. */
+#define TARGETS_FILE_MAX  ((size_t)1 << 20) /* This holds some tens of thousands of names. */
+#define PASSWORD_MAX      1023 /* sudo reads no more, and would leave the rest to the command. */
+#define PASSWORD_VARIABLE "STEAD_SUDO_PASSWORD"
 
 int target_flags_check(const struct target_flags *c, struct err *e)
 {
@@ -13,6 +16,71 @@ int target_flags_check(const struct target_flags *c, struct err *e)
         return err_say(e, ERR_USAGE, "--bastion-host and --proxy-command exclude each other");
     if (c->ssh_config_files && c->ssh_config_files[1])
         return err_say(e, ERR_USAGE, "ssh reads one --ssh-config-file; let it Include the others");
+    if (c->sudo_password && c->sudo_password_file)
+        return err_say(e, ERR_USAGE, "--sudo-password and --sudo-password-file exclude each other");
+    return 0;
+}
+
+static int read_password_file(struct target_flags *c, struct err *e)
+{
+    cleanup_buf struct buf text;
+
+    buf_init(&text, PASSWORD_MAX + sizeof "\r\n");
+    const int r = file_read(AT_FDCWD, c->sudo_password_file, &text);
+    if (r < 0 || !buf_cstr(&text))
+        return err_set(e, r < 0 && r != -ENOBUFS ? r : -EFBIG, "read %s", c->sudo_password_file);
+    const struct slice line = slice_trim(buf_slice(&text), "\r\n");
+    c->sudo_password = xasprintf("%.*s", (int)line.n, (const char *)line.p);
+    return 0;
+}
+
+/* The question goes to standard error, because standard output may be a report. */
+static int ask_password(struct target_flags *c, struct err *e)
+{
+    cleanup_close int out = dup(STDOUT_FILENO);
+
+    if (!isatty(STDIN_FILENO) || out < 0 || dup2(STDERR_FILENO, STDOUT_FILENO) < 0)
+        return err_say(e, ERR_USAGE,
+                       "there is no terminal to ask for sudo's password: use --sudo-password-file");
+    free(c->sudo_password);
+    c->sudo_password = ask_secret("Password for sudo: ");
+    (void)fflush(stdout);
+    return dup2(out, STDOUT_FILENO) < 0 ? err_set(e, -errno, "restore standard output") : 0;
+}
+
+static void erase_password_argument(char **argv, const char *password)
+{
+    for (; *argv; argv++) {
+        char *equals = strchr(*argv, '='), *value = equals ? equals + 1 : argv[1];
+        if (strstr(*argv, "-sudo-password") && value && strcmp(value, password) == 0)
+            explicit_bzero(value, strlen(value));
+    }
+}
+
+int target_flags_read_password(struct target_flags *c, char **argv, struct err *e)
+{
+    char *variable = getenv(PASSWORD_VARIABLE);
+    int r = 0;
+
+    if (c->sudo_password_file)
+        r = read_password_file(c, e);
+    else if (c->sudo_password && *c->sudo_password)
+        erase_password_argument(argv, c->sudo_password);
+    else if (c->sudo_password)
+        r = ask_password(c, e);
+    else if (c->sudo && variable && *variable)
+        c->sudo_password = xstrdup(variable);
+    if (variable) {
+        explicit_bzero(variable, strlen(variable));
+        unsetenv(PASSWORD_VARIABLE);
+    }
+    if (r < 0 || !c->sudo_password)
+        return r;
+    c->sudo = true;
+    if (!*c->sudo_password || strlen(c->sudo_password) > PASSWORD_MAX ||
+        strpbrk(c->sudo_password, "\r\n"))
+        return err_say(e, ERR_USAGE, "sudo's password has to be one line of 1 to %d bytes",
+                       PASSWORD_MAX);
     return 0;
 }
 
@@ -141,6 +209,7 @@ int target_flags_open(const struct target_flags *c, struct runner_conf conf, str
     conf.ssh_options = (const char *const *)options;
     conf.rkt_options = c->rkt_dir ? rkt_options : NULL;
     conf.sudo = c->sudo;
+    conf.sudo_password = c->sudo_password;
     conf.connect_timeout_ns = c->connect_timeout_s * NS_PER_S;
     const int r = runner_open(&conf, ret, e);
     list_free(options);

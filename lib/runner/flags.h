@@ -17,6 +17,7 @@ struct target_flags {
     char *bastion_host, *bastion_user, *rkt_dir;
     uint64_t port, bastion_port;
     bool sudo;
+    char *sudo_password, *sudo_password_file;
 };
 
 /* The rows for a struct C whose member `target` is a struct target_flags. */
@@ -32,7 +33,13 @@ struct target_flags {
                      .help = "Give up on a target after this long; 0 for never"),                  \
         OPT_U64("connection-timeout", C, target.connect_timeout_s, .def = "30", .min = 1,          \
                 .max = 86400, .unit = "seconds", .help = "Time limit for reaching a target"),      \
-        OPT_BOOL("sudo", C, target.sudo, .help = "Work as root, through sudo without a password"), \
+        OPT_BOOL("sudo", C, target.sudo, .help = "Work as root, through sudo"),                    \
+        OPT_STR("sudo-password", C, target.sudo_password, .bare = "", .arg = "PASSWORD",           \
+                .help = "Like --sudo, with this password; without a value, it is asked for"),      \
+        OPT_STR(                                                                                   \
+            "sudo-password-file", C, target.sudo_password_file, .arg = "FILE",                     \
+            .help =                                                                                \
+                "Like --sudo, with the password in this file instead of $STEAD_SUDO_PASSWORD"),    \
         OPT_STR("user", C, target.user, .arg = "NAME", .help = "The user that ssh logs in as"),    \
         OPT_U64("port", C, target.port, .letter = 'p', .max = 65535,                               \
                 .help = "The port that ssh connects to"),                                          \
@@ -52,6 +59,11 @@ struct target_flags {
 
 /* Returns 0, or ERR_USAGE if the flags contradict each other. */
 int target_flags_check(const struct target_flags *c, struct err *e);
+
+/* Sets c->sudo_password from its flag, its file, the terminal or, with --sudo, the environment. It
+ * is erased from main's argv and from the environment, so that no child has it there. Returns 0,
+ * ERR_USAGE or a negated errno. */
+int target_flags_read_password(struct target_flags *c, char **argv, struct err *e);
 
 /* Adds the targets of --targets-file to c->targets, or local:// if none is named, and checks the
  * form of each. Returns 0, ERR_USAGE or a negated errno. */

@@ -28,11 +28,22 @@ static void add_words(struct launch *l, const char *const *words)
 }
 #define ADD(l, ...) add_words(l, (const char *const[]){__VA_ARGS__, NULL})
 
-/* For a command on this machine. Root needs no sudo, which may not be installed. */
+/* With -k, the password leaves no ticket behind that other commands could use. */
+static const char *sudo_option(const struct launch *l)
+{
+    return l->conf->sudo_password ? "-kSp" SUDO_PROMPT_FORMAT : "-n";
+}
+
+/* Root needs no sudo on this machine, where it may not be installed. */
+static bool uses_sudo(const struct launch *l)
+{
+    return l->conf->sudo && (!l->runner || geteuid() != 0);
+}
+
 static void add_sudo(struct launch *l)
 {
-    if (l->conf->sudo && geteuid() != 0)
-        ADD(l, "sudo", "-n", "--");
+    if (uses_sudo(l))
+        ADD(l, "sudo", sudo_option(l), "--");
 }
 
 static void command_local(struct launch *l)
@@ -62,8 +73,7 @@ static void command_rkt(struct launch *l)
 static void command_docker(struct launch *l)
 {
     ADD(l, "docker", "exec", "-i", l->target.name);
-    if (l->conf->sudo)
-        ADD(l, "sudo", "-n", "--");
+    add_sudo(l);
     ADD(l, "sh", "-c", (const char *)l->bootstrap.script.p);
 }
 
@@ -88,7 +98,8 @@ static void command_ssh(struct launch *l)
     ADD(l, "-T", "-x", "-oRemoteCommand=none", "-oClearAllForwardings=yes");
     if (batch)
         ADD(l, "-oBatchMode=yes");
-    l->owned = xasprintf("exec %ssh -c '%s'", l->conf->sudo ? "sudo -n -- " : "",
+    cleanup_free char *sudo = xasprintf("sudo %s -- ", sudo_option(l));
+    l->owned = xasprintf("exec %ssh -c '%s'", uses_sudo(l) ? sudo : "",
                          (const char *)l->bootstrap.script.p);
     ADD(l, "--", l->target.name, l->owned);
     /* Only the foreground process group can prompt on the terminal. */
@@ -117,6 +128,7 @@ static int start(struct launch *l, uint64_t timeout_ns, struct channel *c, struc
     kind->command(l);
     l->process.argv = l->argv;
     r = channel_open(c, kind->program, l->process, e);
+    c->sudo_password = uses_sudo(l) ? l->conf->sudo_password : NULL;
     channel_set_timeout(c, timeout_ns);
     return r == 0 && kind->needs_bootstrap ? bootstrap_serve(&l->bootstrap, c, e) : r;
 }

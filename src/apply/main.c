@@ -121,6 +121,7 @@ int main(int argc, char **argv)
     r = r ?: target_flags_check(&conf.target, &e);
     if (r == 0 && !conf.fleet)
         r = target_flags_resolve(&conf.target, &set, &e);
+    r = r ?: target_flags_read_password(&conf.target, argv, &e);
     if (r < 0) {
         fprintf(stderr, "Error: %s\n", e.msg);
         return EXIT_FAILURE;

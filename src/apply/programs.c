@@ -13,11 +13,8 @@
  * name, it is out of every other process's reach, and the compiler ends when it is closed. */
 static int compiler_fd = -1;
 
-static const char *const *argv_of(mrb_state *mrb)
+static const char *const *argv_of(mrb_state *mrb, mrb_value words)
 {
-    mrb_value words;
-
-    mrb_get_args(mrb, "A", &words);
     const char **argv =
         arena_alloc(host_scratch(mrb), ((size_t)RARRAY_LEN(words) + 1) * sizeof *argv);
     assert(argv);
@@ -37,11 +34,13 @@ static mrb_value stead_beside(mrb_state *mrb, mrb_value self)
     return mrb_str_new_cstr(mrb, path ?: name);
 }
 
-static int run_program(mrb_state *mrb, const char *const *argv, mrb_value *ret, struct err *e)
+static int run_program(mrb_state *mrb, const char *const *argv, struct slice input, mrb_value *ret,
+                       struct err *e)
 {
     cleanup_close int fd = memfd_create("report", MFD_CLOEXEC);
     cleanup_buf struct buf report = {.max = TARGET_DOCUMENT_MAX};
-    const struct process_conf conf = {.argv = argv, .fd3 = &fd, .parent_death_signal = SIGTERM};
+    const struct process_conf conf = {
+        .argv = argv, .input = input, .fd3 = &fd, .parent_death_signal = SIGTERM};
     pid_t pid = 0;
     int r = fd < 0 ? err_set(e, -errno, "memfd_create") : process_start(&conf, &pid, e);
 
@@ -53,13 +52,14 @@ static int run_program(mrb_state *mrb, const char *const *argv, mrb_value *ret, 
     return r < 0 ? err_set(e, r, "read the report of %s", argv[0]) : 0;
 }
 
-/* Stead.run_program(argv) returns the exit code, and what was written to /proc/self/fd/3. */
+/* Stead.run_program(argv, input) returns the exit code, and what was written to /proc/self/fd/3. */
 static mrb_value stead_run_program(mrb_state *mrb, mrb_value self)
 {
-    mrb_value result = mrb_nil_value();
+    mrb_value words, input, result = mrb_nil_value();
     struct err e = {0};
 
-    apply_check(mrb, run_program(mrb, argv_of(mrb), &result, &e), &e);
+    mrb_get_args(mrb, "AS", &words, &input);
+    apply_check(mrb, run_program(mrb, argv_of(mrb, words), host_slice(input), &result, &e), &e);
     return result;
 }
 
@@ -83,8 +83,10 @@ static int start_compiler(const char *const *argv, struct err *e)
 static mrb_value stead_start_compiler(mrb_state *mrb, mrb_value self)
 {
     struct err e = {0};
+    mrb_value words;
 
-    apply_check(mrb, start_compiler(argv_of(mrb), &e), &e);
+    mrb_get_args(mrb, "A", &words);
+    apply_check(mrb, start_compiler(argv_of(mrb, words), &e), &e);
     return mrb_nil_value();
 }
 
@@ -125,7 +127,7 @@ static mrb_value stead_connect_compiler(mrb_state *mrb, mrb_value self)
 void programs_define(mrb_state *mrb, struct RClass *stead)
 {
     mrb_define_class_method(mrb, stead, "beside", stead_beside, MRB_ARGS_REQ(1));
-    mrb_define_class_method(mrb, stead, "run_program", stead_run_program, MRB_ARGS_REQ(1));
+    mrb_define_class_method(mrb, stead, "run_program", stead_run_program, MRB_ARGS_REQ(2));
     mrb_define_class_method(mrb, stead, "start_compiler", stead_start_compiler, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, stead, "connect_compiler", stead_connect_compiler,
                             MRB_ARGS_NONE());

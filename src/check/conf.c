@@ -60,9 +60,8 @@ static const struct {
     const char *flag, *advice;
 } refused_flags[] = {
     {"--password", "use a key or ssh's agent"},
-    {"--sudo-password", "allow the user sudo without a password"},
-    {"--sudo-options", "--sudo runs 'sudo -n'"},
-    {"--sudo-command", "--sudo runs 'sudo -n'"},
+    {"--sudo-options", "--sudo runs plain sudo"},
+    {"--sudo-command", "--sudo runs plain sudo"},
     {"--host", "write -t ssh://HOST"},
     {"--backend", "write -t ssh://HOST or -t docker://ID"},
     {"--attrs", "write --input-file"},
@@ -106,6 +105,19 @@ static int repeat_list_flags(int argc, char **argv, char **out)
         out[n++] = argv[i];
     }
     return n;
+}
+
+/* As in InSpec, the password may be the next word. Returns the joined word, which the caller frees,
+ * or NULL. */
+static char *attach_password(int *argc, char **argv)
+{
+    for (int i = 1; i + 1 < *argc; i++)
+        if (strcmp(argv[i], "--sudo-password") == 0 && argv[i + 1][0] != '-') {
+            argv[i] = xasprintf("%s=%s", argv[i], argv[i + 1]);
+            memmove(&argv[i + 1], &argv[i + 2], (size_t)(--*argc - i) * sizeof *argv);
+            return argv[i];
+        }
+    return NULL;
 }
 
 /* An unset variable in a script would otherwise empty the list, and something else would be tested.
@@ -152,6 +164,7 @@ int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e)
 {
     cleanup_free char **expanded = xcalloc(2 * (size_t)argc + 1, sizeof *expanded);
     int r, n = repeat_list_flags(argc, argv, expanded);
+    __attribute__((unused)) cleanup_free char *joined = attach_password(&n, expanded);
 
     opt_init(&c->set, check_options, c, NULL);
     c->words = xcalloc((size_t)n + 1, sizeof *c->words);
@@ -165,7 +178,8 @@ int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e)
     if (r < 0)
         return r;
     find_shipped_profiles(c);
-    if (c->target.sudo && opt_given(&c->set, "no-sudo"))
+    if ((c->target.sudo || c->target.sudo_password || c->target.sudo_password_file) &&
+        opt_given(&c->set, "no-sudo"))
         return err_say(e, ERR_USAGE, "--sudo and --no-sudo exclude each other");
     return target_flags_check(&c->target, e);
 }

@@ -61,7 +61,7 @@ static int run(struct check_conf *conf, int argc, char **argv)
     }
     if (r == 0)
         r = conf->fleet ? execute_fleet(argv, &e)
-                        : target_flags_resolve(&conf->target, &conf->set, &e);
+                        : target_flags_resolve(&conf->target, &conf->set, &e) ?: target_flags_read_password(&conf->target, argv, &e);
     if (r < 0) {
         fprintf(stderr, "stead check: %s\n", e.msg);
         return EXIT_FAILURE;

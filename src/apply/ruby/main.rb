@@ -84,7 +84,7 @@ module Stead
       end
 
       def stead_check(command, flags)
-        Stead.run_program([Stead.beside('stead-check'), command, @options['profile'], *flags])
+        Stead.run_program([Stead.beside('stead-check'), command, @options['profile'], *flags], @options['sudo-password'].to_s)
       end
 
       def tags_unknown?
@@ -97,6 +97,7 @@ module Stead
         flags = @options.slice(*given).merge({ 'target' => targets }).to_a.flat_map do |flag, values|
           [values].flatten.map { |value| "--#{flag}=#{value}" }
         end
+        flags << '--sudo-password-file=/dev/stdin' if @options['sudo-password']
         code, documents = stead_check('exec', flags + %w[--reporter=cli --reporter=json:/proc/self/fd/3])
         reports.zip(documents.lines).each { |report, line| add_failure(report, profile_problem(code, line.to_s, documents)) }
       end

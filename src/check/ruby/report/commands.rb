@@ -59,7 +59,7 @@ module Stead
   class DetectCommand < RecordCommand
     def flags
       %w[target targets-file parallel target-timeout connection-timeout sudo user port key-files ssh-config-file proxy-command
-         bastion-host bastion-user bastion-port rkt-dir]
+         bastion-host bastion-user bastion-port rkt-dir sudo-password sudo-password-file]
     end
 
     def prepare

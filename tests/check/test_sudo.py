@@ -1,0 +1,102 @@
+"""sudo with a password. sudo, PAM and sshd are the real programs, on a host of the test's own."""
+import os
+import pathlib
+import shutil
+
+import pytest
+
+from harness.checked_host import AS_ANN, CheckedHost
+from harness.ring import program
+from harness.sshd import PROGRAM_PATHS, SSHD, keygen
+
+TOOLS = pathlib.Path(os.environ.get("PEER_GUEST_TOOLS", "/"))
+PASSWORD = "open $esame"
+# The pattern does not match itself.
+PROFILE = """describe(command('id -u')) { its('stdout') { should eq "0\\n" } }
+describe(command('cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ | grep -ac "e[s]ame"')) { its('stdout') { should eq "0\\n" } }
+"""
+PAM = """auth [success=1 default=ignore] pam_exec.so expose_authtok quiet seteuid /mnt/bin/verify
+auth requisite pam_deny.so
+auth required pam_permit.so
+account required pam_permit.so
+session required pam_permit.so
+"""
+TARGETS = ["local://", "ssh://127.0.0.1"]
+
+
+@pytest.fixture
+def host():
+    if not (TOOLS / "usr/libexec/sudo").exists() or not os.access(SSHD, os.X_OK):
+        pytest.skip("needs sudo and sshd, which ./dev setup test unpacks")
+    with CheckedHost() as made:
+        made.write("/etc/sudoers", "Defaults !fqdn\nann ALL=(ALL) ALL\n", 0o440)
+        made.write("/etc/pam.d/sudo", PAM)
+        made.mock("verify", 'given=$(tr -d "\\0"); echo "$given" >>/mnt/attempts; [ "$given" = "$(cat /mnt/password)" ]')
+        made.write("/mnt/attempts", "", 0o666)
+        made.write("/mnt/password", PASSWORD + "\n")
+        made.write("/mnt/root.rb", PROFILE)
+        made.write("/etc/ssh/sshd_config", f"HostKey /etc/ssh/key\nStrictModes no\nSetEnv PATH=/var/cache:/usr/bin\n{PROGRAM_PATHS}")
+        made.write("/etc/ssh/ssh_config", "IdentityFile /etc/ssh/client\nKexAlgorithms curve25519-sha256\n")
+        made.write("/etc/ssh/ssh_known_hosts", f"* {keygen(made.path('/etc/ssh/key'))}")
+        made.write("/mnt/ann/.ssh/authorized_keys", keygen(made.path("/etc/ssh/client")))
+        made.setup = f"""mount -t tmpfs -o mode=755 none /var/cache
+            install -m 4755 {TOOLS}/usr/bin/sudo /var/cache; PATH=/var/cache:$PATH
+            mount --bind {TOOLS}/usr/libexec /usr/libexec
+            echo 'Defaults lecture_status_dir=/run/lectured' >>/etc/sudoers
+            mkdir -p /run/sshd; chown ann /etc/ssh/client; {SSHD}
+            until [ -s /run/sshd.pid ]; do sleep 0.01; done; rm /run/sshd.pid"""
+        yield made
+
+
+def attempts(host):
+    return host.path("/mnt/attempts").read_text().splitlines()
+
+
+@pytest.mark.parametrize("target, before, flags", [
+    *((target, "", "--sudo-password-file password") for target in TARGETS),
+    (TARGETS[1], 'STEAD_SUDO_PASSWORD="$(cat password)"', "--sudo"),
+    (TARGETS[0], "", '--sudo-password "$(cat password)"'), (TARGETS[1], "", '--sudo --sudo-password="$(cat password)"')])
+def test_only_sudo_gets_the_password(host, target, before, flags):
+    output = host.output(f"{before} {AS_ANN} stead-check exec root.rb {flags} -t {target} --reporter json 2>&1")
+    assert attempts(host) == [PASSWORD] and PASSWORD not in output
+
+
+def test_a_terminal_is_asked_once_for_all_targets(host):
+    host.write("/mnt/screen", "")
+    host.output(f"""{{ until grep -q 'Password for sudo' screen; do sleep 0.01; done; cat password; }} |
+        script -qefc '{AS_ANN} stead-check exec root.rb --sudo-password -t ssh://127.0.0.1 -t ssh://127.0.0.2 >report' screen""")
+    assert attempts(host) == [PASSWORD] * 2
+    assert PASSWORD not in host.path("/mnt/screen").read_text() and "Password" not in host.path("/mnt/report").read_text()
+
+
+@pytest.mark.parametrize("target", TARGETS)
+def test_a_wrong_password_is_tried_once(host, target):
+    done = host.run(f"{AS_ANN} stead-check exec root.rb --sudo-password=hunter2 -t {target}")
+    assert done.returncode == 1 and "sudo has not accepted the password" in done.stderr and "hunter2" not in done.stderr
+    assert attempts(host) == ["hunter2"]
+
+
+def test_a_host_that_does_not_ask_gets_no_password(host):
+    host.write("/etc/sudoers", "Defaults !fqdn\nann ALL=(ALL) NOPASSWD: ALL\n", 0o440)
+    host.write("/mnt/sent", "", 0o666)
+    host.mock("ssh", 'tee /mnt/sent | /usr/bin/ssh -v "$@" | cat')
+    host.output(f"{AS_ANN} stead-check exec root.rb --sudo-password-file password -t {TARGETS[1]}")
+    sent = host.path("/mnt/sent").read_bytes()
+    assert b"id -u" in sent and PASSWORD.encode() not in sent and not attempts(host)
+
+
+def test_apply_passes_the_password_on_to_its_profile(host):
+    shutil.copy(program("stead-apply"), host.path("/mnt/bin"))
+    done = host.run(f"{AS_ANN} stead-apply --command id --profile root.rb --sudo-password-file password -t {TARGETS[1]}")
+    assert "uid=0" in done.stdout and "2 successful, 0 failures" in done.stdout, done.stderr
+    assert attempts(host) == [PASSWORD] * 2
+
+
+@pytest.mark.parametrize("flags, reason", [
+    ("--sudo-password", "no terminal"), ("--sudo-password-file none", "read none"), ("--sudo-password-file /dev/null", "one line"),
+    ("--sudo-password-file two", "one line"), ("--sudo-password=a --sudo-password-file two", "exclude"),
+    ("--sudo-password a --no-sudo", "exclude")])
+def test_a_password_that_cannot_be_used_is_refused(check, flags, reason):
+    check.write("two", "a\nb\n")
+    done = check.run("detect", *flags.split())
+    assert done.returncode == 1 and reason in done.stderr
