@@ -23,7 +23,10 @@ const struct opt check_options[] = {
     OPT_BOOL("filter-waived-controls", C, filter_waived_controls,
              .help = "Leave out the controls that a waiver keeps from running"),
     OPT_LIST("reporter", C, reporters, .whole = true, .arg = "NAME[:FILE]...",
-             .help = "cli (the default), json, junit2 or prometheus"),
+             .help = "cli (the default), json, junit2, html or prometheus"),
+    OPT_BOOL("strict", C, strict,
+             .help = "Fail a test that passes only because something is missing or unreadable, "
+                     "and a profile that runs no test"),
     OPT_BOOL("enhanced-outcomes", C, enhanced_outcomes,
              .help = "Tell errors, and controls that do not apply, from failures and skips"),
     OPT_BOOL("no-distinct-exit", C, no_distinct_exit,

@@ -5,8 +5,8 @@ check_ruby_at_start = ruby_core + files(
   'core/units.rb',
   'dsl/stead.rb', 'dsl/host.rb', 'dsl/files.rb', 'dsl/code.rb', 'dsl/resource.rb', 'dsl/matcher.rb', 'dsl/compare.rb',
   'dsl/matchers.rb', 'dsl/example.rb', 'dsl/check.rb', 'dsl/control.rb', 'dsl/control_file.rb', 'dsl/inputs.rb', 'dsl/selection.rb',
-  'dsl/metadata.rb', 'dsl/profile.rb', 'dsl/run.rb', 'report/outcome.rb', 'report/exec.rb', 'report/main.rb')
+  'dsl/metadata.rb', 'dsl/profile.rb', 'dsl/run.rb', 'dsl/unproven.rb', 'report/outcome.rb', 'report/exec.rb', 'report/main.rb')
 check_ruby_on_demand = ruby_libraries + files(
   'core/set.rb', 'core/version.rb', 'dsl/waiver.rb',
-  'report/cli.rb', 'report/commands.rb', 'report/json.rb', 'report/junit.rb', 'report/prometheus.rb')
+  'report/cli.rb', 'report/commands.rb', 'report/html.rb', 'report/json.rb', 'report/junit.rb', 'report/prometheus.rb')
 check_ruby_on_demand += check_resource_ruby + check_goss_ruby

@@ -15,6 +15,7 @@ module Stead
         end
         Stead.notes.each { |note, on_failure| (result['notes'] ||= []) << note if !on_failure || result['status'] == 'failed' }
         Stead.notes = nil
+        Unproven.forget
         result['run_time'] = (Time.now - started).round(6)
         result['start_time'] = timestamp(started)
         result
@@ -72,12 +73,15 @@ module Stead
 
   # One `describe` of a control. Its block runs only when the control does.
   class Check
+    SUPPRESSED = '*** sensitive output suppressed ***'.freeze
+
     def initialize(base, arguments, block)
       raise ProfileError, 'describe needs a subject and a block' if arguments.empty? || !block
 
       @base = base
       @arguments = arguments
       @block = block
+      @missing = Unproven.take(arguments.first)
     end
 
     def results
@@ -85,6 +89,7 @@ module Stead
       outcome = Result.of(@block) do
         Resources.ensure_usable(@arguments.first)
         group = @base.__group(@arguments, @block)
+        @missing ||= Unproven.take(nil)
       end
       group ? run_group(group) : [Result.finish(outcome, title, '', @arguments.first)]
     end
@@ -100,13 +105,16 @@ module Stead
     def run_group(group)
       return [Result.skipped(group.__text, "#{group.__text} has no test: its describe has no 'it'")] if group.__entries.empty?
 
-      group.__entries.flat_map { |entry| entry.is_a?(Class) ? run_group(entry) : [run_test(group, entry)] }
+      results = group.__entries.flat_map { |entry| entry.is_a?(Class) ? run_group(entry) : [run_test(group, entry)] }
+      Unproven.acquit(results) if results.any? { |result| result['unproven'] == :absent }
+      results
     end
 
     def run_test(group, test)
       example = nil
-      result = Result.of(test.block) { Variants.each { (example = group.new(test)).__run } }
-      result['message'] = '*** sensitive output suppressed ***' if result['message'] && group.__sensitive?
+      result = Result.of(test.block) { Variants.each { (example = group.new(test, @missing)).__run } }
+      result['unproven'] = example.__unproven if example.__unproven && result['status'] == 'passed'
+      %w[message unproven].each { |key| result[key] = SUPPRESSED if result[key].is_a?(String) } if group.__sensitive?
       Result.finish(result, group.__text, example.__text, group.__described)
     end
   end
@@ -124,6 +132,7 @@ module Stead
       passing = all.select { |results| results.all? { |result| result['status'] == 'passed' } }
       return all.flatten if passing.empty?
 
+      Unproven.acquit(passing.flatten) if passing.any? { |results| results.none? { |result| result['unproven'] } }
       # A mistake in the profile is reported even though another alternative has passed.
       passing.flatten + all.flatten.select { |result| result['exception'] == ProfileError.to_s }
     end

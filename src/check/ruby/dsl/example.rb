@@ -37,7 +37,7 @@ module Stead
       Variants.negation if negated
       @example.__describe_by(matcher, negated) # A matcher may have had expectations of its own.
       Resources.ensure_usable(actual) # A resource may find out only now that it has to be skipped.
-      return @example.__met if met
+      return @example.__met(matcher, actual) if met
 
       message = message.call if message.is_a?(Proc)
       raise Failure, (message || (negated ? matcher.failure_message_when_negated : matcher.failure_message)).to_s
@@ -161,8 +161,12 @@ module Stead
       alias should_not should
     end
 
-    def initialize(test)
+    # `__unproven` is a verdict of Unproven.expectation.
+    attr_reader :__unproven
+
+    def initialize(test, missing = nil)
       @__test = test
+      @__missing = missing
       @__values = {}
       @__begun = @__verified = 0
     end
@@ -247,7 +251,8 @@ module Stead
       @__verified += 1
     end
 
-    def __met
+    def __met(matcher, actual)
+      @__unproven = Unproven.expectation(matcher, actual, Variants.negated?, @__missing) || @__unproven
       @__met = true
     end
 

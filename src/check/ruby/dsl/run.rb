@@ -24,6 +24,7 @@ module Stead
 
     def run(profile)
       evaluate(profile)
+      Unproven.forget
       controls = profile.offered.select { |control| Selection.current.tags?(control) }
       reports = Hash.new { |all, owner| all[owner] = {} }
       controls.each_with_index do |control, done|
@@ -31,7 +32,7 @@ module Stead
         owner = control.file.profile
         reports[owner][control] = owner.as_current { report(control) }
       end
-      profile.family.map { |member| member.report(reports[member]) }
+      profile.family.map { |member| member.report(reports[member]).tap { |report| Unproven.profile(member, report, reports) } }
     end
 
     def evaluate(profile)
@@ -42,6 +43,7 @@ module Stead
 
     def report(control)
       control.report(Selection.current.waivers[control.id]).tap do |report|
+        Unproven.enforce(report['results'])
         report['status'] = Outcome.enhanced(report) if Stead.options['enhanced-outcomes']
       end
     end

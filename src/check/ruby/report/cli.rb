@@ -1,7 +1,8 @@
 module Stead
   # The reporter for people, in InSpec's layout.
   class CliReporter
-    COLORS = { 'passed' => 41, 'failed' => 9, 'skipped' => 247, 'error' => 9, 'not_reviewed' => 247, 'not_applicable' => 247 }.freeze
+    COLORS = { 'passed' => 41, 'failed' => 9, 'skipped' => 247, 'error' => 9, 'not_reviewed' => 247, 'not_applicable' => 247,
+               'unproven' => 214 }.freeze
     MARKS = { 'passed' => '✔', 'failed' => '×', 'skipped' => '↺', 'error' => 'ERR', 'not_reviewed' => 'N/R',
               'not_applicable' => 'N/A' }.freeze
     # The words for one and for several, by status.
@@ -52,10 +53,19 @@ module Stead
     def add_target(outcome)
       outcome.profiles.each { |profile| add_profile(profile, outcome) }
       add
+      add_unproven(*outcome.unproven)
       statuses = outcome.controls.reject { |control| Outcome.anonymous?(control) || control['results'].empty? }
                         .map { |control| control['status'] || Outcome.status(control) }
       add_summary('Profile', statuses, Stead.options['enhanced-outcomes'] ? ENHANCED_WORDS : CONTROL_WORDS) unless statuses.empty?
       add_summary('Test', outcome.results.map { |result| result['status'] }, TEST_WORDS)
+    end
+
+    # This comes before the other summaries, which scripts take from the end of the output.
+    def add_unproven(tests, profiles)
+      return if (tests + profiles).zero?
+
+      add("Unproven: #{tests} test#{'s' unless tests == 1}, #{profiles} profile#{'s' unless profiles == 1} " \
+          "(#{Stead.options['strict'] ? 'counted' : '--strict counts them'} as failures)", 'unproven')
     end
 
     def add_profile(profile, outcome)
@@ -68,6 +78,7 @@ module Stead
       anonymous.each { |control| add_anonymous(control) }
       untested = profile['controls'].filter_map { |control| control['id'] if control['results'].empty? }
       add("     Controls without tests here: #{untested.join(', ')}", 'skipped') unless untested.empty?
+      add("     Unproven: #{profile['unproven']}", 'unproven') if profile['unproven'] && !Stead.options['strict']
       return unless named.empty? && anonymous.empty?
 
       message = profile['status_message']
@@ -106,7 +117,8 @@ module Stead
       lines = "#{MARKS[status]}  #{result['skip_message'] || text}".split("\n")
       lines.concat(result['message'].split("\n")) if result['message']
       lines.each { |line| line.empty? ? add : add("     #{line}", status) }
-      result['notes']&.each { |note| add("        #{note}", 'skipped') }
+      result['notes']&.each { |note| add("        #{note}", 'skipped') unless note == result['unproven'] }
+      add("        Unproven: #{result['unproven']}", 'unproven') if result['unproven'] && status == 'passed'
     end
 
     def add_summary(label, statuses, words)
@@ -125,6 +137,7 @@ module Stead
         add("  #{MARKS[status == 'error' ? 'failed' : status]}  #{outcome.target}#{': not checked' if status == 'error'}", status)
       end
       add
+      add_unproven(*outcomes.map(&:unproven).transpose.map(&:sum))
       add_summary('Target', statuses, TARGET_WORDS)
     end
   end

@@ -2,7 +2,8 @@
 # case `run` is called in each target's process, and in the parent `record` with each outcome and `report` with all.
 module Stead
   class ExecCommand
-    REPORTERS = { 'cli' => :CliReporter, 'json' => :JsonReporter, 'junit2' => :JunitReporter, 'prometheus' => :PrometheusReporter }.freeze
+    REPORTERS = { 'cli' => :CliReporter, 'json' => :JsonReporter, 'junit2' => :JunitReporter, 'prometheus' => :PrometheusReporter,
+                  'html' => :HtmlReporter, 'html2' => :HtmlReporter }.freeze
 
     def initialize(paths, options)
       @paths = paths
@@ -39,6 +40,7 @@ module Stead
     # The outcome's document is parsed only once for the exit code and the cli reporter.
     def record(outcome)
       outcome.exit_code
+      outcome.unproven
       @reporters.each { |reporter, _| reporter.record(outcome) if reporter.respond_to?(:record) }
     end
 
@@ -47,6 +49,7 @@ module Stead
         messages = outcome.profiles.filter_map { |profile| profile['status_message'] if profile['status'] == 'failed' }
         messages.uniq.each { |message| Main.complain(outcomes.size > 1 ? "#{outcome.target}: #{message}" : message) }
       end
+      mention_unproven(outcomes) if @reporters.empty? && !@options['strict']
       written = @reporters.map { |reporter, path| write(reporter, path, outcomes) }
       exit_code(written.all? ? Outcome.worst(outcomes.map(&:exit_code)) : Outcome::ERROR)
     end
@@ -58,6 +61,12 @@ module Stead
     end
 
     private
+
+    # --fleet needs no reporter, and its list of changes has only failures.
+    def mention_unproven(outcomes)
+      count = outcomes.sum { |outcome| outcome.unproven.sum }
+      Main.complain("unproven passes: #{count}; --reporter cli shows them, and --strict counts them as failures") if count.positive?
+    end
 
     def goss_variables?
       !@options['vars'].empty? || @options['vars-inline']

@@ -63,6 +63,11 @@ module Stead
       controls.flat_map { |control| control['results'] }
     end
 
+    # Returns the numbers of unproven tests and profiles.
+    def unproven
+      @unproven ||= [results, profiles].map { |parts| parts.count { |part| part['unproven'] } }
+    end
+
     def exit_code
       @exit_code ||= judge
     end

@@ -5,6 +5,7 @@ module Stead
              'last_run_timestamp_seconds' => 'When the run ended.',
              'duration_seconds' => 'How long the profiles took.',
              'tests' => 'The number of tests, by status.',
+             'unproven' => 'The number of tests that passed on something missing, or 1 if the profile ran no test.',
              'control_failed' => 'Whether a test of the control has failed.' }.freeze
 
     def render(outcomes)
@@ -27,7 +28,9 @@ module Stead
     end
 
     def add_profile(profile, labels)
-      counts = profile['controls'].flat_map { |control| control['results'].map { |result| result['status'] } }.tally
+      results = profile['controls'].flat_map { |control| control['results'] }
+      counts = results.map { |result| result['status'] }.tally
+      add('unproven', labels, (results + [profile]).count { |part| part['unproven'] })
       %w[passed failed skipped].each { |status| add('tests', labels.merge(status: status), counts[status].to_i) }
       profile['controls'].each do |control|
         next if Outcome.anonymous?(control) || control['results'].empty?

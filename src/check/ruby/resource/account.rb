@@ -21,7 +21,7 @@ module Inspec::Resources
     { username: 'name', uid: 'uid', gid: 'gid', group: 'group', groupname: 'group', groups: 'groups', home: 'home',
       shell: 'shell' }.each do |property, field|
       define_method(property) do
-        Stead.note("There is no user #{@name}") unless account
+        Stead.missing("There is no user #{@name}") unless account
         account && account[field]
       end
     end
@@ -112,7 +112,7 @@ module Inspec::Resources
     private
 
     def entry
-      Stead.note("There is no group #{@name}") unless exists?
+      Stead.missing("There is no group #{@name}") unless exists?
       Stead::Target.find('group', name: @name) || {}
     end
   end

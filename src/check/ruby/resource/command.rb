@@ -6,6 +6,9 @@ module Inspec::Resources
     NOT_FOUND = /^\S*sh: .*: (command )?not found$|^\S*bash: (line \d+: )?\S+: No such file or directory$/
     BAD_SYNTAX = /^(\S+): (?:-c: )?(?:(?:line )?\d+: )?((?:syntax error|bad substitution|unexpected EOF|set: illegal option).*)$/i
     FORBIDDEN = /^.*(Permission denied|Operation not permitted|(must|need to) be root).*$/
+    # A search of the whole disk always meets processes that have just ended.
+    OBSTACLE = %r{^(?!.*/proc/\d).*(No such file or directory|not found$|Permission denied|not permitted|be root|password is required).*}
+    NOT_RUN = [126, 127].freeze
 
     attr_reader :command
 
@@ -29,11 +32,13 @@ module Inspec::Resources
         Stead::Target.unknown("The command printed nothing: #{@options[:redact_regex] ? 'it has failed' : cause}") if cause
         Stead.note("The command printed only to stderr, and exited with status #{exit_status}") unless stderr.empty?
       end
+      record_obstacle(result.stdout.empty? && result.exit_status > 1)
       result.stdout
     end
 
     def exit_status
       check_syntax
+      record_obstacle(NOT_RUN.include?(result.exit_status)) unless result.exit_status.zero?
       result.exit_status
     end
 
@@ -45,6 +50,15 @@ module Inspec::Resources
     private
 
     def invocation() = { argv: [*Stead::Target.shell, @command] }
+
+    # With errors sent to /dev/null only the status is left. Searches exit with 1 if they find nothing, and with more for errors.
+    def record_obstacle(failed)
+      line = OBSTACLE.__match(stderr) unless stderr.empty?
+      return unless line || failed
+
+      cause = ": #{Stead.shorten(line[0])}" if line && !@options[:redact_regex]
+      Stead::Unproven.record("The command exited with status #{result.exit_status}#{cause}")
+    end
 
     # The output and the status of a line that the shell has rejected say nothing about the target.
     def check_syntax

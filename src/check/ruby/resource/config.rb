@@ -22,7 +22,7 @@ module Inspec::Resources
     def setting_named(key)
       line = parsed_config.lines[key]
       Stead.note("#{key} is set in #{@path}:#{line}", on_failure: true) if @path && line
-      Stead.note("#{@path} does not exist") if @path && !line && !content
+      Stead.missing("#{@path} does not exist") if @path && !line && !content
       parsed_config.params[key] || Stead::Variants.unset(@path, key, default_of(key))
     end
 

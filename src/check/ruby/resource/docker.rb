@@ -2,14 +2,19 @@
 module Inspec::Resources
   # A subclass gives the `listing` command and says which of its lines is `wanted?`.
   class DockerObject < Inspec.resource(1)
-    def exist?() = !object.empty?
+    def exist?() = !listed.empty?
     def id() = object['ID']
     def resource_id() = @name.to_s
 
     private
 
     def object
-      @object ||= Stead::Target.output_of(['docker', *listing, '--no-trunc', '--format', '{{json .}}'])
+      Stead.missing("There is no #{self}") if listed.empty?
+      listed
+    end
+
+    def listed
+      @listed ||= Stead::Target.output_of(['docker', *listing, '--no-trunc', '--format', '{{json .}}'])
                                .split("\n").map { |line| JSON.parse(line) }.find { |found| wanted?(found) } || {}
     end
 

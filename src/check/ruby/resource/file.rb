@@ -24,7 +24,8 @@ module Inspec::Resources
 
     %w[mode uid gid owner group size mtime].each { |field| define_method(field) { status[field] } }
     %w[file directory block_device character_device pipe socket].each do |kind|
-      define_method("#{kind}?") { status['type'] == kind }
+      # Outside a test this asks whether the file is there, so that a missing one leaves nothing unproven.
+      define_method("#{kind}?") { (Stead::Variants.in_test? || exist?) && status['type'] == kind }
     end
 
     { suid: 0o4000, sgid: 0o2000, sticky: 0o1000 }.each do |name, bit|
@@ -51,7 +52,7 @@ module Inspec::Resources
 
     def content
       response = Stead::Target.request('read', { path: path }, Stead::Target::ABSENT + %w[EISDIR])
-      Stead.note("#{path} is a directory, which has no content") if response.nil? && directory?
+      Stead.missing("#{path} is a directory, which has no content") if response.nil? && type == :directory
       response&.fetch('body')
     end
 
@@ -102,7 +103,7 @@ module Inspec::Resources
 
     def status(follow = true)
       found = (@status ||= {})[follow] ||= Stead::Target.stat(path, follow)
-      Stead.note("#{path} does not exist") unless found
+      Stead.missing("#{path} does not exist") unless found
       found || {}
     end
   end

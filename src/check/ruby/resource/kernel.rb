@@ -12,7 +12,7 @@ module Inspec::Resources
       path = @parameter[%r{[./]}] == '/' ? @parameter : @parameter.tr('./', '/.')
       content = Stead::Target.read_proc("/proc/sys/#{path}")
       Stead::Target.unknown('/proc/sys is hidden on the target') if content.nil? && !Stead::Target.exist?('/proc/sys/kernel')
-      Stead.note("The kernel has no parameter #{@parameter}") unless content
+      Stead.missing("The kernel has no parameter #{@parameter}") unless content
       content&.strip
     end
 

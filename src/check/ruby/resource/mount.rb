@@ -78,7 +78,7 @@ module Inspec::Resources
     def mounts() = @mounts ||= Stead::Mounts.on(@path)
 
     def visible
-      Stead.note("Nothing is mounted on #{@path}") if mounts.empty?
+      Stead.missing("Nothing is mounted on #{@path}") if mounts.empty?
       mounts.last
     end
   end

@@ -21,7 +21,7 @@ module Inspec::Resources
 
     def installed?() = !installed.empty?
     def held?() = installed.any? { |package| package['held'] }
-    def version() = versions[0]
+    def version() = versions[0] || Stead.missing("The package #{@name} is not installed")
     # There is one for each architecture, and with rpm for each kernel.
     def versions() = installed.map { |package| package['version'] }
     def info() = installed? ? { name: @name, installed: true, held: held?, version: version } : {}

@@ -14,7 +14,7 @@ module Inspec::Resources
         known = info[state]
         Stead::Target.unknown("Whether #{@name} is #{state} cannot be known#{obstacle}") if known.nil?
         check_supervisors unless known
-        Stead.note("There is no service #{@name}") if state != 'installed' && info['installed'] == false
+        Stead.missing("There is no service #{@name}") if state != 'installed' && info['installed'] == false
         known
       end
     end

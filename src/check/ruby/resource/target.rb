@@ -32,6 +32,7 @@ module Stead
 
       # Returns the response, or nil if the request fails with one of the errors in `expected`.
       def request(op, members = {}, expected = [])
+        Unproven.reading
         members = members.merge(cache: false) if @afresh
         Stead.call(op, **members)
       rescue Stead::TargetError => e

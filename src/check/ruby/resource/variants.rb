@@ -43,6 +43,7 @@ module Stead
         @before_negation = @found.keys if in_test?
       end
 
+      def negated?() = @negated
       def in_test?() = !@found.nil?
 
       # Returns the variant for a setting that is not set. `value` is its default, or nil if that is not known.

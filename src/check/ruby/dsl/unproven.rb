@@ -1,0 +1,94 @@
+module Stead
+  # Says that something which the profile has read does not exist or could not be read. The result gets this as a note.
+  def self.missing(reason)
+    Unproven.record(reason)
+    note(reason)
+  end
+
+  # Decides which passes prove nothing: a test that denies something about what is missing, and a profile that ran no test.
+  # Their parts of the report get the reason as "unproven", and --strict makes failures of them.
+  module Unproven
+    ABSENCE = ['exist', 'be installed'].freeze # Negated, these ask whether the subject is missing.
+
+    class << self
+      # The profile reads from the target again, so what an earlier `describe` has taken is out of date.
+      def reading
+        forget if @taken
+      end
+
+      def record(reason)
+        reading
+        @reason = reason
+      end
+
+      def forget
+        @reason = @taken = nil
+      end
+
+      # Returns what was missing when a describe's subject was computed. One of stead's resources reads for itself,
+      # unless it was given a text to parse.
+      def take(subject)
+        @taken = true
+        @reason if @reason && (!subject.class.to_s.start_with?('Inspec::Resources::') || subject.class.name == 'parse_config')
+      end
+
+      # Judges an expectation that was met. It returns a reason, nil, or :absent if the subject is meant to be missing.
+      # `earlier` comes from `take`.
+      def expectation(matcher, actual, negated, earlier)
+        predicate = matcher.description if matcher.is_a?(Predicate)
+        return :absent if negated && ABSENCE.include?(predicate) && actual.is_a?(Inspec::Resource)
+        return unless @reason || earlier
+
+        blank?(actual) ? @reason || earlier : (@reason if negated || predicate == 'be empty')
+      end
+
+      # `reports` has the reports of each profile's controls. A dependency may be there only for its libraries, and
+      # --controls or --tags may leave it out.
+      def profile(profile, report, reports)
+        return if profile.family.any? { |member| member.status == 'failed' || tested?(reports[member].values) }
+        return if report['parent_profile'] && (only_libraries?(profile) || Stead.options.values_at('controls', 'tags').flatten.any?)
+
+        skipped = profile.status == 'skipped'
+        report['unproven'] = "The profile #{profile.name} #{skipped ? "does not support #{Stead.platform}" : 'ran no test'}"
+        report['controls'] << failed_control(profile, report['unproven']) if Stead.options['strict']
+      end
+
+      # This is for a `describe` that expects its subject to be missing, and for a describe.one with a proven alternative.
+      def acquit(results)
+        results.each { |result| result.delete('unproven') }
+      end
+
+      def enforce(results)
+        return unless Stead.options['strict']
+
+        results.each { |result| result.merge!('status' => 'failed', 'message' => "Unproven: #{result['unproven']}") if result['unproven'] }
+      end
+
+      private
+
+      def blank?(value)
+        case value
+        when String, Hash then value.empty?
+        when Array then value.all? { |item| blank?(item) }
+        when Numeric then value.zero?
+        else !value
+        end
+      end
+
+      def only_libraries?(profile)
+        profile.status.nil? && profile.code_paths.all? { |path| path.include?('/libraries/') }
+      end
+
+      def tested?(controls)
+        controls.any? { |control| control['results'].any? { |result| result['status'] != 'skipped' } }
+      end
+
+      # Whatever reads the report, such as a fleet's store, then sees an ordinary failure.
+      def failed_control(profile, reason)
+        result = Result.finish(Result.of(nil) { raise Failure, reason }, "Profile #{profile.name}", 'is expected to run a test')
+        { 'id' => "profile #{profile.name}", 'title' => 'The profile runs a test', 'desc' => nil, 'descriptions' => [], 'impact' => 0.5,
+          'refs' => [], 'tags' => {}, 'code' => '', 'source_location' => {}, 'waiver_data' => {}, 'results' => [result] }
+      end
+    end
+  end
+end

@@ -1,0 +1,87 @@
+"""Passes that prove nothing are visible in every report, and --strict makes failures of them."""
+import json
+from xml.etree import ElementTree
+
+import pytest
+
+MISSING = "describe(file('/nope')) { its('content') { should_not match /x/ } }"
+UNPROVEN = [
+    MISSING,
+    "describe(file('/nope')) { it { should_not be_more_permissive_than('0600') }; its('owner') { should cmp != 'x' } }",
+    "describe(directory('/nope')) { it { should_not be_writable.by('others') }; its('mode') { should be_nil } }",
+    "describe(file('/')) { its('content') { should_not match /x/ } }",
+    "describe(user('nope')) { its('uid') { should_not eq 0 } }",
+    "describe(group('nope')) { its('members') { should be_empty } }",
+    "describe(package('nope')) { its('version') { should_not eq '1' } }",
+    "describe(kernel_parameter('no.pe')) { its('value') { should_not eq 1 } }",
+    "describe(mount('/nope')) { its('type') { should_not eq 'nfs' } }",
+    "describe(command('grep x /nope')) { its('stdout') { should eq '' }; its('exit_status') { should_not eq 0 } }",
+    "describe(command('grep -s x /nope')) { its('stdout') { should be_empty } }",
+    "describe(command('nope 2>/dev/null')) { its('exit_status') { should_not eq 0 } }",
+    "describe(command('cat /etc/passwd /nope')) { its('stdout') { should_not match /^nope/ } }",
+    "describe(command('nope | sort').stdout.lines) { it { should eq [] } }",
+    "describe(parse_config(command('nope').stdout)) { its('key') { should be_nil } }",
+    "text = file('/nope').content.to_s; 2.times { describe(text) { it { should_not include 'x' } } }",
+    "bad = ['/nope'].select { |path| file(path).suid }; describe('files') { it { expect(bad).to be_empty } }",
+    "describe('text') { text = file('/nope').content; it { expect(text).not_to eq 'x' } }",
+    "describe('text') { subject { file('/nope').content.to_s.lines.count }; it { should eq 0 } }",
+    f"describe.one {{ {MISSING}; describe(1) {{ it {{ should eq 2 }} }} }}",
+]
+PROVEN = [
+    "describe(file('/nope')) { it { should_not exist } }",
+    "describe(file('/nope').exist?) { it { should eq false } }",
+    "describe(directory('/nope')) { it { should_not be_writable }; it { should_not exist } }",
+    "describe(package('nope')) { it { should_not be_installed } }",
+    "describe(mount('/nope')) { it { should_not be_mounted } }",
+    "describe(file('/etc/passwd')) { its('content') { should_not match /^nope/ } }",
+    "describe(command('grep ^nope /etc/passwd')) { its('stdout') { should eq '' }; its('exit_status') { should_not eq 0 } }",
+    "describe(command('cat /etc/passwd /nope')) { its('stdout') { should match /root/ } }",
+    "describe(['/nope'].select { |path| file(path).file? }) { it { should be_empty } }",
+    "file('/nope').content; describe(file('/etc/passwd')) { its('suid') { should eq false } }",
+    "describe(file('/nope').content || 'a') { it { should eq 'a' } }; describe(command('true').stdout) { it { should eq '' } }",
+    f"describe.one {{ {MISSING}; describe(file('/nope')) {{ it {{ should_not exist }} }} }}",
+]
+
+
+@pytest.mark.parametrize("flags, status", [([], "passed"), (["--strict"], "failed")])
+def test_which_passes_are_unproven(check, flags, status):
+    cases = UNPROVEN + PROVEN
+    check.write("test.rb", "".join(f"control '{number}' do\n{code}\nend\n" for number, code in enumerate(cases)))
+    got = {cases[int(number)]: {(result["status"], "unproven" in result) for result in control["results"]}
+           for number, control in check.controls("test.rb", *flags).items()}
+    assert got == {code: {(status, True) if code in UNPROVEN else ("passed", False)} for code in cases}
+
+
+def test_a_value_outside_any_control_is_tracked(check):
+    results = check.results("describe(file('/nope').content) { it { should be_nil } }\ndescribe(nil) { it { should be_nil } }")
+    assert [result.get("unproven") for result in results] == ["/nope does not exist", None]
+
+
+def test_a_sensitive_describe_hides_the_reason(check):
+    [result] = check.results("describe(command('cat /hush').stdout, :sensitive) { it { should eq '' } }", "--strict")
+    assert result["status"] == "failed" and "hush" not in json.dumps(result)
+
+
+@pytest.mark.parametrize("flags, code, failures", [([], 0, 0), (["--strict"], 100, 3)])
+def test_every_reporter_shows_unproven_tests_and_profiles(check, flags, code, failures):
+    check.write("top/inspec.yml", "name: top\ndepends:\n" + "".join(f"- path: ../{name}\n" for name in ("other", "forgotten", "pack")))
+    check.write("top/controls/a.rb", f"include_controls 'other'\n{MISSING}")
+    for name, more, file in [("other", "supports: [{platform: windows}]", "controls"), ("forgotten", "", "controls"),
+                             ("pack", "", "libraries")]:
+        check.write(f"{name}/inspec.yml", f"name: {name}\n{more}")
+        check.write(f"{name}/{file}/a.rb", MISSING if file == "controls" else "")
+    names = ["json", "junit2", "html", "prometheus"]
+    done = check.run("exec", "top", *flags, "--reporter", "cli", *[f"{name}:{name}" for name in names])
+    reports = {name: (check.directory / name).read_text() for name in names}
+    assert done.returncode == code, done.stderr
+    assert "\nUnproven: 1 test, 2 profiles" in done.stdout and f" {failures} failures" in done.stdout.splitlines()[-1]
+    for text in (done.stdout, reports["json"], reports["junit2"], reports["html"]):
+        assert "/nope does not exist" in text and "other does not support" in text and "forgotten ran no test" in text
+    assert len(ElementTree.fromstring(reports["junit2"]).findall(".//failure")) == failures
+    assert [line[-1] for line in reports["prometheus"].splitlines() if line.startswith("stead_check_unproven")] == list("1110")
+
+
+def test_a_profile_whose_controls_are_all_skipped_is_unproven(check):
+    check.write("test.rb", f"only_if {{ false }}\n{MISSING}")
+    assert [check.run("exec", "test.rb", *flags).returncode for flags in ([], ["--strict"], ["--strict", "--no-distinct-exit"])] == [
+        101, 100, 1]
