@@ -7,7 +7,9 @@ check_bytecode = custom_target('check_bytecode', output: 'bytecode.c', capture: 
   command: [embed_ruby, check_ruby_at_start, '--on-demand', check_ruby_on_demand])
 
 lib_check = static_library('check_core', check_sources, check_bytecode, include_directories: inc, dependencies: check_deps)
-dep_check = declare_dependency(link_with: lib_check, dependencies: check_deps)
+# Only mruby calls host_variables.c, so the linker would not take it from a library.
+dep_check = declare_dependency(link_with: lib_check, dependencies: check_deps, sources: files('host_variables.c'),
+  link_args: '-Wl,--wrap=mrb_iv_get,--wrap=mrb_iv_set')
 
 check_fleet_sources = files('fleet_changes.c', 'fleet_main.c', 'fleet_store.c')
 unit_tests += [['check', 'check_fleet_changes', files('fleet_changes.c', 'test_fleet_changes.c'), dep_json]]

@@ -10,7 +10,8 @@ import pytest
 from harness.api import ROOT
 
 CASES = [line.rsplit(" #=> ", 1) for line in pathlib.Path(__file__).with_name("ruby_cases.txt").read_text().splitlines()[1:]]
-PROGRAM = "%w[json yaml set date shellwords].each { |name| require name }\nvalues = []\n" + "".join(
+LIBRARIES = "base64 csv date digest forwardable ipaddr json ostruct pathname set shellwords uri yaml"
+PROGRAM = f"%w[{LIBRARIES}].each {{ |name| require name }}\nvalues = []\n" + "".join(
     f"values << begin\n({code}).inspect\nrescue Exception => e\n\"raised #{{e.message}}\"\nend\n" for code, _ in CASES
 ) + "File.open('values.json', 'w') { |file| file.write(JSON.generate(values)) }\n"
 

@@ -39,7 +39,8 @@ module Stead
       # Returns a constant that is not there yet, or the block's value.
       def resolve(scope, name)
         @by_constant.key?(name.to_s) ? load_constant(name.to_s) : load_all
-        owner = [*scope.ancestors, Object, Stead, Inspec::Resources].find { |candidate| candidate.const_defined?(name, false) }
+        candidates = [*scope.ancestors, Object, LibraryResources, Stead, Inspec::Resources]
+        owner = candidates.find { |candidate| candidate.const_defined?(name, false) }
         owner ? owner.const_get(name) : yield
       end
 

@@ -2,9 +2,11 @@ module Stead
   # A profile's Ruby file, compiled.
   class Code
     # `require` has nothing to do for these, since they are built in.
-    BUILT_IN = %w[date json psych rubygems rubygems/version set shellwords time yaml English pp].freeze
+    BUILT_IN = %w[base64 csv date digest forwardable hashie inspec ipaddr json matchers ostruct pathname pp psych resources rexml rspec
+                  rubygems set shellwords time uri utils yaml English].freeze
     # These are missing. Libraries often require them for one rare branch, so only the use of their constants is an error.
-    MISSING = %w[base64 csv digest forwardable hashie ipaddr nokogiri openssl ostruct pathname rexml securerandom uri].freeze
+    MISSING = %w[cgi erb etc faraday fileutils find logger net nokogiri open3 open-uri openssl pry resolv securerandom socket stringio
+                 tempfile timeout tmpdir train zlib].freeze
     FRAME = /:\d+(?::in |\z)/.freeze
     BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
 
@@ -69,7 +71,7 @@ module Stead
       def require_name(name)
         path = Profile.current&.library(name)
         return require_file(path) if path
-        return false if BUILT_IN.include?(name) || (MISSING + %w[inspec rspec utils resources]).include?(name.split('/').first)
+        return false if (BUILT_IN + MISSING).include?(name.split('/').first)
 
         raise LoadError, "cannot load '#{name}': it is not in the profile's libraries, and gems are not supported"
       end
@@ -82,7 +84,7 @@ module Stead
       @text = Files.text(path)
       @first_lines = {}
       @blocks = {}
-      @compiled = compile(with_defined(with_escapes_kept(text)))
+      @compiled = compile(with_defined(with_escapes_kept(with_own_namespace(text))))
     end
 
     def run(receiver, scope)
@@ -152,6 +154,13 @@ module Stead
       Stead.compile(source, path)
     rescue ProfileError
       Stead.compile(source.__replace(/^( *describe) +([^\s(].*\}) +do\b/, false) { |found| "#{found[1]}(#{found[2]}) do" }, path)
+    end
+
+    # Many libraries are copies of InSpec's resources. They must not reopen stead's classes, which differ in all but their names.
+    def with_own_namespace(source)
+      return source unless source.include?('module Inspec::Resources') && source.match?(/^ +name[ (]+['"]/)
+
+      source.__replace(/^module Inspec::Resources\b(?!:)/, false) { 'module Stead::LibraryResources' }
     end
 
     # In %r{...} mruby drops the backslash before a brace, which turns \{2\} into a quantifier. The same holds for other

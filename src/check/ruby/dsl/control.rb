@@ -91,6 +91,14 @@ module Stead
   # This is self within `control`.
   class ControlContext
     include Vocabulary
+    include Matchers
+
+    # An expectation outside `describe` becomes a test of its own.
+    Expecting = Struct.new(:context, :value) do
+      %i[to not_to to_not].each do |verb|
+        define_method(verb) { |*arguments| context.describe(value) { it { is_expected.__send__(verb, *arguments) } } }
+      end
+    end
 
     # This is what `describe` returns without arguments.
     Alternatives = Struct.new(:run) do
@@ -129,6 +137,15 @@ module Stead
       indent = text.include?("\n ") && (1..80).find { |width| /^ {#{width}}\S/.match?(text) }
       text = "\n#{text}".split("\n#{' ' * indent}").join("\n").strip if indent
       @__control.descriptions[arguments.size > 1 ? arguments.first.to_s : 'default'] = text
+    end
+
+    def descriptions(more = {})
+      more.each { |label, text| desc(label, text) }
+      @__control.descriptions.transform_keys(&:to_sym)
+    end
+
+    def expect(value)
+      Expecting.new(self, value)
     end
 
     def tag(*items)

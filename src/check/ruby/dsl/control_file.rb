@@ -72,11 +72,11 @@ module Stead
       __profile.skipped_ids << id.to_s
     end
 
-    def include_controls(name, &block)
+    def include_controls(name, _version = nil, &block)
       Inclusion.new(@__file, name, block).__include_all
     end
 
-    def require_controls(name, &block)
+    def require_controls(name, _version = nil, &block)
       raise ProfileError, 'require_controls needs a block that names controls' unless block
 
       Inclusion.new(@__file, name, block).__include_named

@@ -172,6 +172,13 @@ module Stead
     end
 
     def diffable; end
+    def private(*); end
+    def expected_as_array() = @__arguments
+    def define_method(name, &block) = define_singleton_method(name, &block)
+
+    def include(*items)
+      items.first.instance_of?(Module) ? extend(*items) : @__context.include(*items)
+    end
 
     def supports_block_expectations
       @__for_blocks = true

@@ -62,7 +62,7 @@ module Stead
     def wanted
       return @expected unless @actual.is_a?(Hash)
 
-      own = ->(key) { @actual.is_a?(FilterTable::EitherKey) ? @actual.own_key(key) : key }
+      own = ->(key) { @actual.respond_to?(:own_key) ? @actual.own_key(key) : key }
       @expected.flat_map { |item| item.is_a?(Hash) ? item.map { |key, value| { own[key] => value } } : [own[item]] }
     end
 
@@ -143,6 +143,9 @@ module Stead
     %i[a_string_matching match_regex].each { |name| alias_matcher name, :match }
     %i[a_string_including a_hash_including a_collection_including].each { |name| alias_matcher name, :include }
     alias_matcher :a_string_starting_with, :start_with
+    { a_string_ending_with: :end_with, a_kind_of: :be_a_kind_of, an_instance_of: :be_an_instance_of, a_value: :be, including: :include,
+      matching: :match, an_object_having_attributes: :have_attributes, a_collection_containing_exactly: :contain_exactly,
+      an_object_satisfying: :satisfy }.each { |name, original| alias_matcher name, original }
 
     def match_array(items)
       contain_exactly(*items)

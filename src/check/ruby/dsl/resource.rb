@@ -14,6 +14,9 @@ module Inspec
     %i[debug info].each { |level| define_singleton_method(level) { |*| nil } }
   end
 
+  # InSpec is silent about most deprecations too.
+  def self.deprecate(*); end
+
   def self.resource(version)
     raise Stead::ProfileError, 'only Inspec.resource(1) exists' unless version == 1
 
@@ -90,7 +93,7 @@ module Inspec
     end
 
     def resource_id(value = nil)
-      value.to_s
+      (@resource_id = value || @resource_id).to_s
     end
 
     def to_s
@@ -109,6 +112,11 @@ module Inspec
 end
 
 module Stead
+  # What a library defines in Inspec::Resources goes here (code.rb).
+  module LibraryResources
+    include Inspec::Resources
+  end
+
   # Has a method for each resource. Controls, tests and `inspec` include it.
   module Resources
     @built_in = {}
@@ -177,6 +185,10 @@ module Stead
       self
     end
 
+    def local_transport?
+      Stead.target.start_with?('local')
+    end
+
     def run_command(line)
       command(line)
     end
@@ -214,7 +226,7 @@ module Stead
     end
 
     def method_missing(name, *)
-      known = Resources.names + (methods - Object.instance_methods)
+      known = Resources.names + (methods - Object.instance_methods) + %i[should should_not]
       raise ProfileError, "unknown resource, matcher or method '#{name}'#{Stead.suggestion(name, known)}"
     end
   end

@@ -3,6 +3,7 @@ module Inspec::Resources
   class JsonConfig < Inspec.resource(1)
     name 'json'
     include FileReader
+    include ObjectTraverser
     include Stead::Settings
 
     def initialize(source)
@@ -23,16 +24,7 @@ module Inspec::Resources
       @params ||= parse_document(raw_content.delete_prefix("\xEF\xBB\xBF"))
     end
 
-    # Follows a path of keys and indexes. On an array, a name such as 'first' or 'length' is its method.
-    def value(keys)
-      Array(keys).inject(params) do |inner, key|
-        case inner
-        when Hash then inner.key?(key.to_s) ? inner[key.to_s] : inner[key]
-        when Array then key.is_a?(Integer) ? inner[key] : inner.__send__(key.to_sym)
-        end
-      end
-    end
-
+    def value(keys) = extract_value(Array(keys), params)
     def [](*keys) = value(keys.flatten)
     def dig(*keys) = value(keys)
     def setting_named(key) = value([key])

@@ -1,6 +1,6 @@
 # A file needs only those before it while it is loaded.
 check_resource_ruby = files(
-  'target.rb', 'filter_table.rb', 'simple_config.rb', 'variants.rb',
+  'target.rb', 'filter_table.rb', 'simple_config.rb', 'utils.rb', 'variants.rb',
   'account.rb', 'account_files.rb', 'auditd.rb', 'command.rb', 'config.rb', 'crontab.rb', 'database.rb', 'dns.rb', 'docker.rb', 'document.rb',
   'file.rb', 'firewall.rb', 'http.rb', 'kernel.rb', 'mount.rb', 'os.rb', 'package.rb', 'port.rb', 'process.rb', 'service.rb',
   'ssh_config.rb', 'ssh_defaults.rb', 'ssh_keywords.rb', 'xinetd.rb')

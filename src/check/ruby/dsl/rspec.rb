@@ -1,0 +1,54 @@
+# RSpec's shared examples, and its older syntax `value.should`.
+module Stead
+  # A name means the last definition that has run.
+  module SharedExamples
+    @blocks = {}
+
+    class << self
+      attr_reader :blocks
+    end
+
+    def shared_examples(name, &block)
+      SharedExamples.blocks[name] = block
+    end
+    alias shared_examples_for shared_examples
+    alias shared_context shared_examples
+  end
+
+  [Library, FileContext, ControlContext].each { |context| context.include(SharedExamples) }
+  RSpec.extend(SharedExamples)
+
+  class Example
+    extend SharedExamples
+
+    class << self
+      attr_accessor :__current
+
+      def new(*arguments)
+        Example.__current = super(*arguments)
+      end
+
+      def include_examples(name, *arguments, &block)
+        shared = SharedExamples.blocks[name] or raise ProfileError, "there are no shared examples '#{name}'"
+        class_exec(*arguments, &shared)
+        class_exec(&block) if block
+      end
+      alias include_context include_examples
+
+      def it_behaves_like(name, *arguments, &block)
+        describe("behaves like #{name}") { include_examples(name, *arguments, &block) }
+      end
+      alias it_should_behave_like it_behaves_like
+    end
+  end
+end
+
+module Kernel
+  { should: :to, should_not: :not_to }.each do |name, verb|
+    define_method(name) do |*arguments|
+      Stead::Example.should unless Stead::Variants.in_test? # It raises the error.
+      expectation = Stead::Example.__current.expect(self)
+      arguments.empty? ? Stead::OperatorExpectation.new(expectation, verb) : expectation.__send__(verb, *arguments)
+    end
+  end
+end

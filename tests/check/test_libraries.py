@@ -1,0 +1,68 @@
+"""What published profiles use of InSpec's insides, of Hashie and of RSpec."""
+import pytest
+
+MASH = "Hashie::Mash.new(a: { b: [{ c: 1 }] }, 'format' => 'x', off: false)"
+VALUES = [
+    (f"{MASH}.then {{ |m| [m.a.b[0].c, m[:a]['b'][0][:c], m.dig(:a, :b, 0, :c), m.format, m.other] }}", "[1, 1, 1, 'x', nil]"),
+    (f"{MASH}.then {{ |m| [m.a?, m.off?, m.other?, m.key?(:off), m.fetch(:off), m.respond_to?(:a)] }}",
+     "[true, false, false, true, false, true]"),
+    ("Hashie::Mash.new.tap { |m| m[:a] = {}; m.a.b = 1; m.c!.d = 2; m.E ||= 3 }.to_hash",
+     "{ 'a' => { 'b' => 1 }, 'c' => { 'd' => 2 }, 'E' => 3 }"),
+    (f"{MASH}.then {{ |m| [m.merge(a: {{ d: 2 }}).a.keys, m.a.keys, m.values_at(:off), m.slice(:off).off] }}",
+     "[%w[b d], %w[b], [false], false]"),
+    ("{ a: { b: 1 } }.deep_merge({ a: { c: 2 } })", "{ a: { b: 1, c: 2 } }"),
+    ("Object.new.extend(ObjectTraverser).extract_value([:a, 'last', 0], { 'a' => [[1], [2]] })", "2"),
+    (r"[false, true].map { |alone| Object.new.extend(Inspec::Utils::CommentParser)"
+     r""".parse_comment_line("a #b\nc", comment_char: '#', standalone_comments: alone) }""", "[['a ', 4], ['a #b', 4]]"),
+    ("%w[file directory].map { |type| Object.new.extend(FindFiles).find_files(Dir.pwd + '/*.rb', type: type).size }", "[1, 0]"),
+    ("%w[12 1a].map { |text| Object.new.extend(Converter).convert_to_i(text) }", "[12, '1a']"),
+    ("inspec.local_transport?", "true"),
+]
+
+
+def outcomes(results):
+    return ["error" if "exception" in result else result["status"] for result in results]
+
+
+def test_values(check):
+    results = check.results("".join(f"describe('') {{ it {{ expect({code}).to eq({value}) }} }}\n" for code, value in VALUES))
+    assert [result.get("message", result["status"]) for result in results] == ["passed"] * len(VALUES)
+
+
+@pytest.mark.parametrize(("source", "wanted"), [
+    ("describe(Hashie::Mash.new(a: 1)) { it { should include(:a) }; it { should_not include(a: 1) } }", "passed failed"),
+    ("describe(Hashie::Mash.new(a: 1)) { it { should_not be_misspelt } }", "failed"),
+    ("describe(0) { it { 1.should eq 1 }; it { 1.should == 2 }; it { nil.should_not be_nil } }", "passed failed failed"),
+    ("control('a') { 1.should eq 1 }", "error"),
+    ("control('a') { expect(1).to eq 1; expect([]).not_to be_empty }", "passed failed"),
+    ("shared_examples('over') { |n| it { should be > n } }\ndescribe(2) { include_examples 'over', 1; it_behaves_like 'over', 2 }",
+     "passed failed"),
+    ("describe(2) { it_behaves_like 'nothing' }", "error"),
+    ("RSpec::Matchers.define(:double) { |n| match { |v| v == twice(n) }; private; def twice(n) = n * 2 }\n"
+     "describe(4) { it { should double 2 }; it { should double 3 } }", "passed failed"),
+    ("require 'net/http'\ncontrol('a') { Net::HTTP }", "error"),
+])
+def test_outcomes(check, source, wanted):
+    results = check.results(source)
+    assert outcomes(results) == wanted.split(), results
+
+
+def test_a_copy_of_a_resource_leaves_the_built_in_class_alone(check):
+    check.write("p/libraries/passwd.rb", """
+        module Inspec::Resources
+          class Passwd < Inspec.resource(1)
+            name 'passwd'
+            def params = 'own'
+          end
+          class Echo < Cmd
+            name 'echo'
+            def initialize(word) = super("echo #{word}")
+          end
+        end""")
+    check.write("p/controls/a.rb", """
+        control 'a' do
+          describe(passwd) { its('params') { should eq 'own' } }
+          describe(users) { its('usernames') { should include 'root' } }
+          describe(echo('x')) { its('stdout.chomp') { should eq 'x' }; it { should be_a Inspec::Resources::Echo } }
+        end""")
+    assert outcomes(check.controls("p")["a"]["results"]) == ["passed"] * 4
