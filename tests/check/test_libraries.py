@@ -17,6 +17,12 @@ VALUES = [
     ("%w[file directory].map { |type| Object.new.extend(FindFiles).find_files(Dir.pwd + '/*.rb', type: type).size }", "[1, 0]"),
     ("%w[12 1a].map { |text| Object.new.extend(Converter).convert_to_i(text) }", "[12, '1a']"),
     ("inspec.local_transport?", "true"),
+    ("[file('test.rb').file.stat[:type], file('none').file.stat, mount('/').file.path]", "[:file, {}, '/']"),
+    ("auditd_conf('test.rb').conf_path", "'test.rb'"),
+    (r"parse_config('a b c', assignment_re: /(.) (.) (.)/, key_vals: 2).a", "%w[b c]"),
+    ("[os[:family_hierarchy].last, os.supported?([{ platform: 'linux' }]), os.supported?([{ platform: 'aix' }])]", "['os', true, false]"),
+    ("linux_kernel_parameter('kernel.ostype').value", "'Linux'"),
+    ("passwd.users('root').entries[0].values[0]", "'root'"),
 ]
 
 
@@ -40,6 +46,7 @@ def test_values(check):
     ("describe(2) { it_behaves_like 'nothing' }", "error"),
     ("RSpec::Matchers.define(:double) { |n| match { |v| v == twice(n) }; private; def twice(n) = n * 2 }\n"
      "describe(4) { it { should double 2 }; it { should double 3 } }", "passed failed"),
+    ("describe(%w[/ test.rb none].map { |path| directory(path).exist? }) { it { should eq [true, false, false] } }", "passed"),
     ("require 'net/http'\ncontrol('a') { Net::HTTP }", "error"),
 ])
 def test_outcomes(check, source, wanted):
@@ -66,3 +73,37 @@ def test_a_copy_of_a_resource_leaves_the_built_in_class_alone(check):
           describe(echo('x')) { its('stdout.chomp') { should eq 'x' }; it { should be_a Inspec::Resources::Echo } }
         end""")
     assert outcomes(check.controls("p")["a"]["results"]) == ["passed"] * 4
+
+
+def test_a_file_sees_the_constants_of_an_earlier_one(check):
+    check.write("p/controls/a.rb", "N = 1")
+    check.write("p/controls/b.rb", "M = N\ncontrol('b') { describe(N) { it { expect([subject, M, N]).to eq [1, 1, 1] } } }")
+    assert outcomes(check.controls("p")["b"]["results"]) == ["passed"]
+
+
+@pytest.mark.parametrize("unknown", ["input('none')", "json('/none').params", "json(command: 'false').params"])
+def test_an_unknown_value_outside_a_control_fails_the_rest_of_its_file(check, unknown):
+    a, b, c, computed = (f"control({name}) {{ describe(1) {{ it {{ should eq 1 }} }} }}\n" for name in ("'a'", "'b'", "'c'", "1 + 1"))
+    check.write("p/controls/1.rb", f"{a}{unknown}\n{b}")
+    check.write("p/controls/2.rb", c)
+    found = {name: outcomes(control["results"]) for name, control in check.controls("p").items()}
+    assert found == {"a": ["passed"], "b": ["error"], "c": ["passed"]}
+    assert check.run("exec", "p", "--tags", "any").returncode == 102
+    check.write("p/controls/1.rb", f"{unknown}\n{b}{computed}")
+    assert check.run("exec", "p").returncode == 102
+
+
+def test_runlevels(check):
+    for name in ("init.d/web", "rc2.d/S01web", "rc3.d/S01web"):
+        check.write(f"image/etc/{name}", "#!/bin/sh\n").chmod(0o755)
+    source = "[[2, 3], [/[0-2]/], [0], [9]].each { |levels| describe(service('web').runlevels(*levels)) { it { should be_enabled } } }"
+    assert outcomes(check.results(source, "-t", "dir://image")) == ["passed", "failed", "failed", "failed"]
+
+
+def test_what_programs_report(check):
+    check.write("bin/auditctl", "#!/bin/sh\nfor a in b32 b64; do echo -a always,exit -F arch=$a -S chmod; done").chmod(0o755)
+    check.write("bin/firewall-cmd", '#!/bin/sh\n[ "$*" = "--permanent --service=ssh --get-ports" ] && echo 22/tcp').chmod(0o755)
+    assert check.statuses("""
+        describe(auditd_rules.syscall('chmod').action) { it { should eq ['always'] } }
+        describe(firewalld.service_ports_enabled_in_zone('ssh', 'public')) { it { should eq ['22/tcp'] } }
+        """, env={"PATH": str(check.directory / "bin")}) == ["passed"] * 2

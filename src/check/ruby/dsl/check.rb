@@ -134,7 +134,7 @@ module Stead
 
       Unproven.acquit(passing.flatten) if passing.any? { |results| results.none? { |result| result['unproven'] } }
       # A mistake in the profile is reported even though another alternative has passed.
-      passing.flatten + all.flatten.select { |result| result['exception'] == ProfileError.to_s }
+      passing.flatten + all.flatten.select { |result| [ProfileError.to_s, Inputs::Missing.to_s].include?(result['exception']) }
     end
   end
 end

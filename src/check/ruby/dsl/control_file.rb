@@ -1,13 +1,20 @@
 module Stead
-  # One file of controls while it is run. The methods and constants that it defines are visible in that file alone.
+  # One file of controls while it is run. Its methods are visible in that file alone. Other files see its constants, unless
+  # they have their own of the same name.
   class ControlFile
+    CONTROL = /^[ \t]*control[ (]+(['"])([^#\n]+?)\1[ )]*(?:do|\{)/.freeze
+
+    def self.constants_of(profile)
+      (@constants_of ||= {})[profile] ||= Module.new
+    end
+
     attr_reader :profile, :path, :control_class, :example_class
     attr_accessor :title, :skip_message
 
     def initialize(profile, path)
       @profile = profile
       @path = path
-      @scope = scope = Module.new
+      @scope = scope = Module.new.include(ControlFile.constants_of(profile))
       scope.define_method(:__profile) { profile }
       @control_class = Class.new(ControlContext).include(scope)
       @example_class = Class.new(Example).include(scope).extend(scope)
@@ -15,7 +22,7 @@ module Stead
 
     def run
       context = FileContext.new(self).extend(@scope)
-      return Code.load(path).run(context, @scope) unless Profile.goss?(path)
+      return run_code(context) unless Profile.goss?(path)
 
       Goss.load(path, context)
     end
@@ -36,6 +43,27 @@ module Stead
       file, line = position
       digest = Stead.sha256("#{file}:#{line}:#{profile.controls.size}")[0, 32]
       add_control("#{Control::ANONYMOUS}#{File.basename(file)}:#{line} #{digest})", block)
+    end
+
+    private
+
+    def run_code(context)
+      Code.load(path).run(context, @scope)
+      @scope.constants(false).each { |name| ControlFile.constants_of(profile).const_set(name, @scope.const_get(name)) }
+    rescue Inspec::Exceptions::ResourceFailed, Inspec::Exceptions::ResourceSkipped, Inputs::Missing => e
+      abandon(e)
+    end
+
+    # InSpec goes on with nil where stead raises these errors, so they end only this file, and each control that it has not
+    # reached fails. If the text does not name all that is lost, the whole profile fails.
+    def abandon(error)
+      text = Code[path].text
+      ids = text.scan(CONTROL).map(&:last)
+      lost = ids - profile.controls.keys
+      raise error unless Stead.options['tags'].empty? # The tags of those controls are not known.
+      raise error if lost.empty? || ids.size < text.scan(/^[ \t]*control[ (]+\S.*(?:do|\{)|^describe\b|^\s*\w+_controls\b/).size
+
+      lost.each { |id| add_control(id, proc { raise Inspec::Exceptions::ResourceFailed, Stead.explain(error) }) }
     end
   end
 

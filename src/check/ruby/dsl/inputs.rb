@@ -14,6 +14,8 @@ module Stead
     TYPE_ALIASES = { 'regex' => 'regexp', 'bool' => 'boolean', 'num' => 'numeric' }.freeze
     DESCRIPTIVE = %i[description required sensitive pattern].freeze
 
+    class Missing < ProfileError; end
+
     # `text` is what --input was given, before it was read as a number or the like.
     Input = Struct.new(:options, :priority, :value, :text)
     Setting = Struct.new(:name, :value, :priority, :text)
@@ -59,7 +61,7 @@ module Stead
     def read(name, options)
       declare(name, options, :control)
       validate(name)
-      raise ProfileError, "the input '#{name}' has no value; give it with --input or --input-file" unless @inputs[name].priority
+      raise Missing, "the input '#{name}' has no value; give it with --input or --input-file" unless @inputs[name].priority
 
       with_either_key(Stead.copy(value_of(@inputs[name])))
     end

@@ -45,4 +45,11 @@ module Inspec::Resources
         'permissions' => values['perm']&.chars, 'exit' => values['exit'] }
     end
   end
+
+  # This is the resource of InSpec 1, whose `action` and `list` name each value once.
+  class AuditDaemonRules < AuditDaemon
+    name 'auditd_rules'
+
+    FilterTable.create.register_columns(FIELDS.zip(FIELDS), { style: :simple }).install_filter_methods_on_resource(self, :params)
+  end
 end

@@ -29,6 +29,7 @@ module Inspec::Resources
     def resource_id
       @path
     end
+    alias conf_path resource_id
 
     private
 
@@ -77,6 +78,10 @@ module Inspec::Resources
 
     attr_reader :config_syntax
   end
+
+  # These are InSpec's names for the classes.
+  PConfig = ParseConfig
+  PConfigFile = ParseConfigFile
 
   class LoginDefs < ConfigFile
     name 'login_defs'

@@ -23,11 +23,12 @@ module Inspec::Resources
                .install_filter_methods_on_resource(self, :params)
 
     def params
-      @params ||= (@path ? read_file_content(@path, true) : spooled).split("\n").map(&:strip).filter_map do |line|
+      @params ||= content.split("\n").map(&:strip).filter_map do |line|
         job(line.sub(/\A@\w+/) { |nickname| NICKNAMES[nickname] || nickname }) if line.match?(/\A[\d*@]/)
       end
     end
 
+    def content() = @path ? read_file_content(@path, true) : spooled
     def to_s() = @path ? "crontab for path #{@path}" : "crontab for #{@user ? "user #{@user}" : 'current user'}"
     def resource_id() = @path || @user.to_s
 

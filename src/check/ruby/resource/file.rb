@@ -21,6 +21,8 @@ module Inspec::Resources
     def exist?() = Stead::Target.exist?(path)
     def basename(suffix = '') = path.split('/').last.to_s.delete_suffix(suffix)
     def type() = status['type']&.to_sym
+    def file() = self # InSpec's resource wraps an object with the same properties, and `stat`.
+    def stat() = type ? %i[type mode owner uid group gid mtime size].to_h { |field| [field, __send__(field)] } : {}
 
     %w[mode uid gid owner group size mtime].each { |field| define_method(field) { status[field] } }
     %w[file directory block_device character_device pipe socket].each do |kind|
@@ -112,7 +114,7 @@ module Inspec::Resources
     name 'directory'
 
     def to_s() = "Directory #{path}"
-    def exist?() = super && directory?
+    def exist?() = super && type == :directory
   end
 end
 

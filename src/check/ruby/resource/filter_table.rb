@@ -78,6 +78,9 @@ module FilterTable
       @table.complete(@fields)
     end
 
+    # In InSpec a row is a Struct.
+    %i[each_pair values].each { |name| define_method(name) { |&block| to_h.__send__(name, &block) } }
+
     def to_s
       "#{@table} one entry"
     end

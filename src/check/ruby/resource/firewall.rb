@@ -56,7 +56,12 @@ module Inspec::Resources
     def has_zone?(zone) = ask('--get-zones').split(' ').include?(zone)
     def has_service_enabled_in_zone?(service, zone = default_zone) = yes?(["--zone=#{zone}", "--query-service=#{service}"])
     def has_port_enabled_in_zone?(port, zone = default_zone) = yes?(["--zone=#{zone}", "--query-port=#{port}"])
+    def params() = active_zones
     def to_s() = 'Firewall Rules'
+
+    %w[ports protocols].each do |kind|
+      define_method("service_#{kind}_enabled_in_zone") { |service, *| ask('--permanent', "--service=#{service}", "--get-#{kind}").split }
+    end
 
     def has_rule_enabled?(rule, zone = default_zone)
       yes?(["--zone=#{zone}", "--query-rich-rule=#{rule.start_with?('rule') ? rule : "rule #{rule}"}"])

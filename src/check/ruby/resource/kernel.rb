@@ -26,6 +26,10 @@ module Inspec::Resources
     def resource_id() = @parameter
   end
 
+  class LinuxKernelParameter < KernelParameter
+    name 'linux_kernel_parameter'
+  end
+
   class KernelModule < Inspec.resource(1)
     name 'kernel_module'
 

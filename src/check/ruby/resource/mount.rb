@@ -46,6 +46,7 @@ module Inspec::Resources
       @path = path.to_s
     end
 
+    def file() = FileResource.new(@path)
     def count() = mounts.size
     def device() = visible&.device
     def type() = visible&.type

@@ -3,14 +3,18 @@ module Inspec::Resources
   class PlatformResource < Inspec.resource(1)
     name 'platform'
 
+    KEYS = %w[name family families family_hierarchy release arch].freeze
+
     # Libraries that extend this class read the variable.
     def initialize
-      @platform = Stead.platform
+      @platform = instance_of?(PlatformResource) ? self : PlatformResource.new
     end
 
     def name() = Stead.platform.name
     def release() = Stead.platform.release
     def families() = Stead.platform.families
+    def family_hierarchy() = families
+    def supported?(alternatives) = Stead.platform.supports?(alternatives)
     def family() = families[0]
     def arch() = Stead::Target.live? ? Stead.facts['arch'] : Stead::Target.unknown('The target is an image, which has no kernel')
     def in_family?(wanted) = families.include?(wanted.to_s)
@@ -20,7 +24,7 @@ module Inspec::Resources
     def resource_id() = name
 
     def [](key)
-      raise ArgumentError, "#{self} has no property '#{key}'" unless %w[name family families release arch].include?(key.to_s)
+      raise ArgumentError, "#{self} has no property '#{key}'" unless KEYS.include?(key.to_s)
 
       __send__(key.to_sym)
     end

@@ -134,6 +134,10 @@ module Inspec::Resources
     end
   end
 
+  class PpaRepository < AptRepository
+    name 'ppa'
+  end
+
   class Yum < Inspec.resource(1)
     name 'yum'
 

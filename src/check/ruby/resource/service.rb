@@ -5,6 +5,12 @@ module Inspec::Resources
 
     SUPERVISED = %w[/etc/service /var/service /run/service].freeze # runit, s6 and daemontools run what is in these.
 
+    # It says for each runlevel whether the service starts in it.
+    class Runlevels < Hash
+      def enabled?() = !empty? && values.all?
+      def disabled?() = values.none?
+    end
+
     def initialize(service_name)
       @name = service_name.to_s
     end
@@ -29,6 +35,13 @@ module Inspec::Resources
     # Returns the runlevels in which SysV init starts the service.
     def start_levels
       Stead::Target.glob('/etc/rc[0-6S].d/S[0-9][0-9]*').select { |path| path[14..-1] == @name }.map { |path| path[7] }
+    end
+
+    def runlevels(*wanted)
+      Stead::Target.unknown("#{@name} is a unit of systemd, which has no runlevels") if type == 'systemd' && installed?
+      wanted = wanted.flatten.map { |level| level.is_a?(Regexp) ? level : level.to_s }
+      levels = (0..6).select { |level| wanted.empty? || wanted.any? { |pattern| pattern === level.to_s } }
+      Runlevels.new.merge!(levels.to_h { |level| [level, start_levels.include?(level.to_s)] })
     end
 
     private

@@ -8,7 +8,8 @@ class SimpleConfig
   end
 
   OPTIONS = %i[assignment_regex comment_char group_re key_values line_separator multiline multiple_value_regex
-               multiple_values quotes standalone_comments].freeze
+               multiple_values quotes standalone_comments assignment_re key_vals].freeze
+  RENAMED = { assignment_re: :assignment_regex, key_vals: :key_values }.freeze # These are the names of InSpec 1.
 
   # `lines` has the number of the last line that set each key outside the sections.
   attr_reader :params, :groups, :lines
@@ -19,7 +20,7 @@ class SimpleConfig
 
   def parse(text, options = nil)
     @options = { comment_char: '#', assignment_regex: /^\s*([^=]*?)\s*=\s*(.*?)\s*$/, group_re: /\[([^\]]+)\]\s*$/,
-                 key_values: 1 }.merge(options || {})
+                 key_values: 1 }.merge(options.to_h.transform_keys { |name| RENAMED.fetch(name, name) })
     @section = @params = {}
     @groups = []
     @lines = {}
