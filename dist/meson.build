@@ -1,7 +1,7 @@
 # What a machine needs to run the programs as services: units, their users, and settings to begin with.
 units = get_option('prefix') / 'lib/systemd/system'
 foreach name : ['etcd', 'vault', 'backup', 'locksmithd', 'confd', 'consul-template', 'vulcand', 'skydns', 'flanneld', 'fleet', 'update',
-                'csi', 'vip', 'kubernetes@',
+                'csi', 'vip', 'kubernetes@', 'check@',
                 'apply@', 'probe', 'config', 'remote@', 'kube-apiserver', 'kube-controller-manager', 'kube-scheduler', 'kubelet', 'kube-proxy']
   configure_file(input: 'stead-' + name + '.service.in', output: 'stead-' + name + '.service',
     configuration: {'libexec': get_option('prefix') / libexec,
@@ -19,7 +19,7 @@ foreach name : ['flanneld', 'skydns']
   configure_file(input: 'fleet-kubernetes.conf', output: 'fleet-kubernetes-' + name + '.conf', copy: true,
     install: true, install_dir: units / 'stead-' + name + '.service.d')
 endforeach
-install_data('stead-backup.timer', 'stead-apply@.timer', install_dir: units)
+install_data('stead-backup.timer', 'stead-apply@.timer', 'stead-check@.timer', install_dir: units)
 foreach name : ['stead-etcd', 'stead-vault', 'stead-rkt', 'stead-skydns', 'stead-vulcand', 'stead-fleet', 'stead-kubernetes']
   install_data(name + '.sysusers', rename: name + '.conf', install_dir: get_option('prefix') / 'lib/sysusers.d')
 endforeach

@@ -5,6 +5,7 @@
 #define NAME_MAX_BYTES    200   /* Of a control, or of a test outside any control. */
 #define TEXT_MAX_BYTES    300   /* Of an error or an example: a few lines. */
 #define NAMES_BYTES       16384 /* In a record. A thousand of them fit easily into etcd's quota. */
+#define MESSAGES_BYTES    8192  /* In a record. This holds those of some dozens of controls. */
 #define MACHINES_SHOWN    8
 #define DOCUMENT_TREE_MAX ((size_t)1 << 30)
 #define ANONYMOUS         "(generated from "
@@ -20,7 +21,7 @@ static const char *const headings[CHANGE_KINDS] = {
 };
 
 struct control {
-    struct slice name, example;
+    struct slice name, example, message;
     enum verdict verdict;
     bool had_failed;
     struct control *next;
@@ -86,6 +87,7 @@ static void add_test(struct results *r, struct slice id, const struct json *test
     if (verdict > control->verdict) {
         control->verdict = verdict;
         control->example = text;
+        control->message = slice_trim(json_get_str(test, "message"), " \n");
     }
 }
 
@@ -151,6 +153,24 @@ static void compare(struct fleet_changes *c, const struct fleet_machine *m, cons
     }
 }
 
+/* Describes the first failed test of each failing control, as far as there is room. */
+static struct json *messages_of(struct arena *a, const struct results *r)
+{
+    struct json *messages = json_arr(a);
+    size_t bytes = 0;
+
+    for (const struct control *c = r->first; c && bytes < MESSAGES_BYTES; c = c->next) {
+        if (c->verdict != VERDICT_FAILED)
+            continue;
+        const struct slice test = clean(a, c->example, NAME_MAX_BYTES),
+                           why = clean(a, c->message, TEXT_MAX_BYTES);
+        json_add(messages, json_fmt(a, "%s%s%s", (const char *)test.p, why.n ? ": " : "",
+                                    (const char *)why.p));
+        bytes += test.n + why.n + strlen("\": \",");
+    }
+    return messages;
+}
+
 static struct json *record_of(struct arena *a, const struct results *r, int64_t now_s)
 {
     struct json *record = json_obj(a), *failing = json_arr(a);
@@ -169,6 +189,7 @@ static struct json *record_of(struct arena *a, const struct results *r, int64_t 
     for (size_t i = 0; i < VERDICTS; i++)
         json_set_cstr(record, verdict_names[i], json_i64(a, counts[i]));
     json_set_cstr(record, "failing", failing);
+    json_set_cstr(record, "messages", messages_of(a, r));
     return record;
 }
 

@@ -2,6 +2,7 @@
  * stead-check-fleet: `stead check exec PROFILE --fleet`. stead-check executes this program for it,
  * so that other runs need not load the libraries of etcd's client.
  */
+#include <limits.h>
 #include <signal.h>
 
 #include "base/clock.h"
@@ -17,6 +18,7 @@ struct run {
     struct fleet_store store;
     struct fleet_changes changes;
     size_t n_ended;
+    const char *unit; /* The instance of stead-check@.service that this is, or NULL. */
 };
 
 /* The name of the profile's file or directory, without its extension. The caller frees it. */
@@ -96,12 +98,32 @@ static int check_fleet(const struct check_conf *conf, struct run *run, struct er
     if (r < 0)
         return err_wrap(e, r, "these results were not stored");
     r = fleet_store_save(&run->store, e);
+    if (r == -EAGAIN && run->unit) /* Another server's timer has stored results that are as new. */
+        r = 0;
     return r ?: is_printed ? code : err_say(e, -EIO, "the report could not be written");
+}
+
+/* Nobody watches a timer, so earlier results must not go on passing after it has failed. */
+static int store_failed_start(struct run *run, struct err *e)
+{
+    struct fleet_store store = {.arena = &run->arena, .name = run->unit};
+    char host[HOST_NAME_MAX + 1] = "";
+    const int r = fleet_store_read_roster(&store, e) ?: fleet_store_load(&store, e);
+
+    if (r < 0)
+        return r;
+    (void)gethostname(host, sizeof host - 1);
+    cleanup_free char *error = xasprintf(
+        "the check did not start: see 'journalctl -u stead-check@%s' on %s", run->unit, host);
+    for (size_t i = 0; i < store.n; i++)
+        fleet_changes_add(&run->changes, &store.machines[i], SLICE_EMPTY, error,
+                          (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S));
+    return fleet_store_save(&store, e);
 }
 
 int main(int argc, char **argv)
 {
-    struct run run = {.store.arena = &run.arena};
+    struct run run = {.store.arena = &run.arena, .unit = getenv("STEAD_CHECK_UNIT")};
     struct check_conf conf = {0};
     cleanup_free char *name = NULL;
     struct err e = {0};
@@ -114,6 +136,8 @@ int main(int argc, char **argv)
     r = r ?: target_flags_read_password(&conf.target, argv, &e) ?: check_fleet(&conf, &run, &e);
     if (r < 0)
         fprintf(stderr, "stead check: %s\n", e.msg);
+    if (run.unit && !run.n_ended && store_failed_start(&run, &e) < 0)
+        fprintf(stderr, "stead check: the failure was not stored: %s\n", e.msg);
     check_conf_deinit(&conf);
     fleet_changes_deinit(&run.changes);
     arena_deinit(&run.arena);

@@ -231,7 +231,7 @@ fleet_sources = files(
 fleet_sources += custom_target(input: 'ssh/ssh_host.sh', output: 'ssh_host_sh.c', capture: true, command: [embed, 'fleet_ssh_host_sh', '@INPUT@'])
 fleet_sources += kms_pb[1]
 ui_files = files('ui/api.js', 'ui/etcd.js', 'ui/index.html', 'ui/key.js', 'ui/keys.js', 'ui/live.js', 'ui/machine.js', 'ui/main.js',
-  'ui/overview.js', 'ui/plot.js')
+  'ui/overview.js', 'ui/checks.js', 'ui/plot.js')
 fleet_sources += custom_target(input: ui_files + web_files, output: 'ui_files.c', capture: true,
   command: [embed, 'fleet_ui_files', '@INPUT@'])
 foreach name, dir : {

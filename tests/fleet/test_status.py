@@ -81,6 +81,19 @@ def test_check_says_what_has_changed_and_status_shows_it(fleet):
     assert "permission denied" in refusal(w, "stead etcdctl get /stead/checks/stead-machine/a")
 
 
+def test_the_timers_of_several_servers_may_run_at_once(fleet):
+    _, a, b, *_ = fleet
+    for server in a, b:
+        server.sh("""mkdir -p /etc/stead/check/both; cd /etc/stead/check/both
+            echo "describe(command('touch /run/began-$(hostname); until [ -e /run/began-a -a -e /run/began-b ]; do sleep 0.1; done')) {
+                its('exit_status') { should eq 0 } }" >wait.rb
+            systemctl start --no-block stead-check@both""")
+    for server in a, b:
+        server.until("journalctl -u stead-check@both | grep '4 passed' && [ $(systemctl is-active stead-check@both) != activating ]")
+        assert server.sh("systemctl show --value -p Result stead-check@both") == "success"
+    assert re.search(r"check +both, .* ago: 4 passed", a.until("stead status"))
+
+
 def test_status_shows_a_full_disk(fleet):
     _, a, b, *_ = fleet
     # Only the running agent sees the small disk, so etcd is not disturbed. The first server finds the path in etcd's settings.

@@ -124,6 +124,28 @@ def test_the_place_in_one_list_is_not_carried_to_the_next(site):
     assert tab.shows("1 to 50").js("history.state") is None
 
 
+def test_the_results_of_the_nightly_check_are_shown(site):
+    a, tab = site.a, site.tab
+    for machine in a, site.w:
+        machine.start_sshd()
+    a.until("stead status")
+    a.sh("""systemctl enable --now stead-check@stead-machine.timer; systemctl list-timers | grep stead-check@stead-machine.service
+        systemctl start stead-check@stead-machine || { journalctl -u stead-check@stead-machine; false; }""")
+    a.sh("cd /etc/stead/check; cat >motd.rb; printf 'PROFILE=motd.rb\\nARGUMENTS=--input text=hello' >motd.env; printf hello >/run/motd",
+         stdin="control('greeting') { describe(file('/run/motd')) { its('content') { should eq input('text') } } }")
+    site.w.sh("cat >/run/motd", stdin=MARKUP)
+    a.sh("systemctl start stead-check@motd", status=1)
+    tab.open(f"{ORIGIN}/ui/").shows("2 passed", "1 failed").check("checks").press("motd").shows("greeting").check("check")
+    tab.press("w").shows("File /run/motd content", MARKUP).check("check-result")
+
+    for name, setting in ("motd", "ARGUMENTS=--no-such-flag"), ("typo", ""):
+        a.sh(f"echo {setting} >/etc/stead/check/{name}.env; systemctl start stead-check@{name}", status=1)
+        assert "passed" not in tab.open(f"{ORIGIN}/ui/checks/{name}").shows("2 not checked", f"journalctl -u stead-check@{name}' on a").text
+    a.sh("""for key in /stead/checks/stead-machine/{a,w}; do
+        stead etcdctl get --print-value-only $key | sed 's/_s":[0-9]*/_s":1000/g' | stead etcdctl put $key; done""")
+    assert "passed" not in tab.open(f"{ORIGIN}/ui/").shows("2 out of date").text
+
+
 def test_a_machine_that_goes_away_and_the_end_of_the_command_are_shown(site):
     tab = site.tab.press("Fleet").shows("The fleet is healthy")
     site.w.poweroff()

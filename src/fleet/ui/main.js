@@ -1,5 +1,6 @@
 // The fleet's web UI: its addresses, and the bar above every page.
 import {takeToken} from './api.js';
+import {checkPage, resultPage} from './checks.js';
 import {byId, h, put} from './dom.js';
 import {editPage, keyPage} from './key.js';
 import {directoryPage} from './keys.js';
@@ -10,6 +11,7 @@ import {match, start} from './router.js';
 /** @type {[string, (visit: import('./router.js').Visit) => import('./router.js').Outcome][]} */
 const ROUTES = [
   ['/ui', overviewPage], ['/ui/machines/:name', machinePage], ['/ui/machines/:name/pods/:uuid', podPage],
+  ['/ui/checks/:name', checkPage], ['/ui/checks/:name/:machine', resultPage],
   ['/ui/keys', directoryPage], ['/ui/keys/show', keyPage], ['/ui/keys/(edit|create)', editPage],
 ];
 

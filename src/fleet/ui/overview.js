@@ -1,5 +1,6 @@
 // The whole fleet, as `stead status` shows it.
 import {call} from './api.js';
+import {checksCard} from './checks.js';
 import {badge, card, duration, h, link, notice, plural, update} from './dom.js';
 import {repeat} from './live.js';
 import {pagedList, sourceOf} from './pager.js';
@@ -57,7 +58,7 @@ export async function overviewPage({signal}) {
   async function look() {
     const status = await call('status', {}, signal);
     machines = new Map(status.machines.map((/** @type {any} */ machine) => [machine.name, machine]));
-    update(top, summary(status));
+    update(top, summary(status), checksCard(status));
   }
 
   /** The table does not wait for a machine. A plot that cannot be had stays out, and the machine's own page says why. @param {any} machine */
