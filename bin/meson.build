@@ -46,6 +46,8 @@ stead_check = executable('stead-check', '../src/check/main.c', dependencies: dep
   install: true, install_dir: libexec)
 executable('stead-check-fleet', check_fleet_sources, dependencies: [dep_check, dep_etcd_client], include_directories: inc,
   install: true, install_dir: libexec)
+executable('stead-check-download', '../src/check/download_main.c', dependencies: [dep_cli, dep_http_client], include_directories: inc,
+  install: true, install_dir: libexec)
 executable('stead-apply', apply_sources, dependencies: dep_apply, include_directories: inc, install: true, install_dir: libexec)
 custom_target('inspec', output: 'inspec', depends: stead_check, build_by_default: true,
   command: ['ln', '-sf', 'stead-check', '@OUTPUT@'])

@@ -33,6 +33,9 @@ const struct opt check_options[] = {
              .help = "Exit with 1 for failures and with 0 for skips"),
     OPT_BOOL("no-backend-cache", C, no_backend_cache,
              .help = "Run a command or read a file again each time that it is asked for"),
+    OPT_BOOL("no-create-lockfile", C, no_create_lockfile,
+             .help = "Write no inspec.lock after fetching dependencies"),
+    OPT_BOOL("overwrite", C, overwrite, .help = "Let vendor replace what inspec.lock has pinned"),
     OPT_STR("gossfile", C, gossfile, .letter = 'g', .arg = "FILE",
             .help = "The file for validate, instead of $GOSS_FILE or goss.yaml"),
     OPT_LIST("vars", C, vars, .whole = true, .arg = "FILE",
@@ -44,7 +47,7 @@ const struct opt check_options[] = {
     OPT_BOOL("version", C, version, .hidden = true),
     /* These ask for what is done anyway, or concern only InSpec's own installation. */
     OPT_IGNORED("chef-license", .arg = "WORD", .hidden = true),
-    OPT_IGNORED("no-create-lockfile", .arg = "", .hidden = true),
+    OPT_IGNORED("create-lockfile", .arg = "", .hidden = true),
     OPT_IGNORED("distinct-exit", .arg = "", .hidden = true),
     OPT_IGNORED("backend-cache", .arg = "", .hidden = true),
     OPT_IGNORED("no-sudo", .arg = "", .hidden = true),
@@ -70,7 +73,6 @@ static const struct {
     {"--attrs", "write --input-file"},
     {"--config", "give the settings as flags"},
     {"--json-config", "give the settings as flags"},
-    {"--create-lockfile", "nothing is fetched, so there is nothing to lock"},
     {"--shell", "ssh uses the login shell, other targets /bin/sh; the resource bash uses bash"},
 };
 

@@ -21,7 +21,7 @@ struct check_conf {
     char **controls, **tags, **inputs, **input_files, **waiver_files, **reporters, *format;
     bool filter_waived_controls, enhanced_outcomes, no_distinct_exit, no_backend_cache;
     char *gossfile, **vars, *vars_inline;
-    bool strict, color, no_color, version;
+    bool strict, color, no_color, version, no_create_lockfile, overwrite;
 };
 
 extern const struct opt check_options[];

@@ -7,6 +7,7 @@
 #include <mruby/irep.h>
 #include <mruby/proc.h>
 
+#include "check/fetch.h"
 #include "check/goss.h"
 #include "check/unpack.h"
 #include "ruby/units.h"
@@ -146,7 +147,8 @@ static mrb_value object_singleton_method_added(mrb_state *mrb, mrb_value self)
     return mrb_nil_value();
 }
 
-/* Stead.unpack(bytes) returns a Hash from the paths in an archive to their contents. */
+/* Stead.unpack(bytes) returns a Hash from the paths in an archive to their contents, or for a
+ * symbolic link to [nil, its target]. */
 static mrb_value stead_unpack(mrb_state *mrb, mrb_value self)
 {
     mrb_value bytes, files = mrb_hash_new(mrb);
@@ -158,7 +160,9 @@ static mrb_value stead_unpack(mrb_state *mrb, mrb_value self)
         host_raise(mrb, "Stead", "FileError", e.msg);
     for (; file; file = file->next)
         mrb_hash_set(mrb, files, mrb_str_new_cstr(mrb, file->path),
-                     host_string(mrb, file->content));
+                     file->is_link
+                         ? mrb_assoc_new(mrb, mrb_nil_value(), host_string(mrb, file->content))
+                         : host_string(mrb, file->content));
     return files;
 }
 
@@ -166,6 +170,7 @@ void check_define(mrb_state *mrb)
 {
     struct RClass *stead = mrb_define_module(mrb, "Stead");
 
+    fetch_define(mrb);
     goss_define(mrb);
     goss_template_define(mrb);
     mrb_define_class_method(mrb, stead, "unpack", stead_unpack, MRB_ARGS_REQ(1));

@@ -11,6 +11,7 @@ static const struct {
     {"exec", " PROFILE...", "Run the controls of the profiles"},
     {"validate", "", "Run a Goss file, with Goss's exit codes"},
     {"check", " PROFILE", "Compile a profile and look for mistakes, without running it"},
+    {"vendor", " [PROFILE]", "Lock a profile's dependencies, and copy them into its vendor/"},
     {"detect", "", "Show the target's operating system"},
     {"version", "", "Show the version"},
 };

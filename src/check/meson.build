@@ -1,5 +1,5 @@
 # Sources of stead-check; the program itself is made in bin/.
-check_sources = files('command.c', 'conf.c', 'host_code.c', 'unpack.c')
+check_sources = files('command.c', 'conf.c', 'fetch.c', 'host_code.c', 'unpack.c')
 check_deps = [dep_ruby]
 
 subdir('ruby')

@@ -13,6 +13,7 @@
     X(archive_entry_filetype)                                                                      \
     X(archive_entry_pathname)                                                                      \
     X(archive_entry_hardlink)                                                                      \
+    X(archive_entry_symlink)                                                                       \
     X(archive_error_string)                                                                        \
     X(archive_read_data)                                                                           \
     X(archive_read_free)                                                                           \
@@ -75,22 +76,25 @@ static int read_files(struct archive *reader, struct arena *a, const struct unpa
     buf_init(&content, UNPACKED_MAX);
     while ((r = lib.archive_read_next_header(reader, &entry)) == ARCHIVE_OK || r == ARCHIVE_WARN) {
         const char *path = lib.archive_entry_pathname(entry);
+        const char *link = lib.archive_entry_symlink(entry);
         struct unpacked_file *file;
 
         if (lib.archive_entry_filetype(entry) == AE_IFDIR)
             continue;
         if (!path)
             return damaged(reader, e);
-        if (lib.archive_entry_filetype(entry) != AE_IFREG || lib.archive_entry_hardlink(entry))
+        if ((lib.archive_entry_filetype(entry) != AE_IFREG && !link) ||
+            lib.archive_entry_hardlink(entry))
             return err_say(e, ERR_MALFORMED, "%s in the archive is not a regular file", path);
         r = read_content(reader, &content, e);
         if (r < 0)
             return r;
         file = arena_alloc(a, sizeof *file);
-        if (!file)
+        if (!file || (link && buf_append_str(&content, link) < 0))
             return too_large(e);
         *file = (struct unpacked_file){
             .path = arena_dup(a, path, strlen(path)),
+            .is_link = link != NULL,
             .content = {arena_dup(a, content.n ? content.p : (const uint8_t *)"", content.n),
                         content.n}};
         if (arena_failed(a) || a->used > UNPACKED_MAX)

@@ -11,11 +11,12 @@
 struct unpacked_file {
     const char *path;
     struct slice content;
+    bool is_link; /* It is a symbolic link, and the content is its target. */
     const struct unpacked_file *next;
 };
 
-/* Lists the regular files, in the arena. Returns 0, ERR_MALFORMED (also for a link, whose content
- * would be missing), ERR_LIMIT, or ERR_UNAVAILABLE without libarchive. */
+/* Lists the regular files and symbolic links, in the arena. Returns 0, ERR_MALFORMED (also for a
+ * hard link, whose content would be missing), ERR_LIMIT, or ERR_UNAVAILABLE without libarchive. */
 int unpack_archive(struct arena *a, struct slice bytes, const struct unpacked_file **ret,
                    struct err *e);
 

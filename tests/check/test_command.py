@@ -118,7 +118,7 @@ def test_exit_codes(check, source, distinct, plain):
 
 @pytest.mark.parametrize("arguments, cause", [
     ("shell", "'shell' is not supported"), ("test.rb", "unknown command"), ("exec", "exec needs a profile"),
-    ("exec nothing", "no such file"), ("exec https://example.invalid/p.tar.gz", "not fetched"),
+    ("exec nothing", "no such file"), ("exec test.rb --overwrite", "does not take"), ("vendor", "with an inspec.yml"),
     ("exec test.rb --reporter yaml", "no reporter 'yaml'"), ("exec test.rb --reporter cli json", "only one reporter"),
     ("exec test.rb --reporter json:test.rb/x", "write test.rb/x"), ("exec test.rb --password x", "use a key"),
     ("exec test.rb --contrls a", "did you mean"), ("exec test.rb --input a", "NAME=VALUE"), ("exec test.rb --input-file no.yml", "no.yml"),

@@ -132,7 +132,6 @@ def test_all_files_are_parsed_before_any_runs(check):
 
 
 @pytest.mark.parametrize("metadata, message", [
-    ("depends:\n- name: d\n  git: https://example.invalid/d\n", "p/inspec.yml:4: the dependency 'd' is not fetched: put a copy in vendor/d"),
     ("depends:\n- name: d\n  path: ../d\n", "p/inspec.yml:4: d does not exist"),
     ("depends:\n- name: d\n  path: .\n", "p/inspec.yml:3: the dependency 'd' depends on itself"),
     ("supports:\n- platform-famly: debian\n", "p/inspec.yml:3: supports has no condition 'platform-famly'; did you mean"),

@@ -83,6 +83,9 @@ def test_check_says_what_has_changed_and_status_shows_it(fleet):
 
 def test_the_timers_of_several_servers_may_run_at_once(fleet):
     _, a, b, *_ = fleet
+    if b.run("systemctl", "is-active", "ssh", status=None).returncode:
+        for machine in fleet[1:]:
+            machine.start_sshd()
     for server in a, b:
         server.sh("""mkdir -p /etc/stead/check/both; cd /etc/stead/check/both
             echo "describe(command('touch /run/began-$(hostname); until [ -e /run/began-a -a -e /run/began-b ]; do sleep 0.1; done')) {

@@ -26,16 +26,23 @@ module Stead
       end
 
       # Opens an archive, and returns the directory in it that holds the profile.
-      def unpack(path)
-        files = Stead.unpack(read(path)).transform_keys { |name| join(path, "./#{name}") }
+      def unpack(path, bytes = read(path))
+        files = Stead.unpack(bytes).transform_keys { |name| join(path, "./#{name}") }
         raise FileError, 'a path in the archive leads out of it' unless files.keys.all? { |name| name.start_with?("#{path}/") }
 
+        files = files.to_h { |name, content| [name, content.is_a?(String) ? content : follow(files, name, content.last)] }.compact
         @unpacked.merge!(files)
         files.each_key { |name| enter(name, path) }
         metadata = files.keys.select { |name| name.end_with?('/inspec.yml') }.min_by(&:size)
         metadata ? File.dirname(metadata) : path
       rescue FileError => e
         raise FileError, "#{path}: #{e.message}"
+      end
+
+      # Returns the SHA-256 of the names and contents in an archive that has been opened.
+      def digest(path)
+        names = @unpacked.keys.select { |name| name.start_with?("#{path}/") }.sort
+        Stead.sha256(names.map { |name| "#{Stead.sha256(@unpacked[name])} #{name.delete_prefix("#{path}/")}\0" }.join)
       end
 
       def file?(path)
@@ -92,6 +99,13 @@ module Stead
       end
 
       private
+
+      # Only a link to a file of the archive is followed. Any other is left out, unless tests could go missing with it.
+      def follow(files, name, target)
+        content = files[join(File.dirname(name), target)]
+        return content if content.is_a?(String)
+        raise FileError, "the link #{name} leads to no file in the archive" if name.match?(%r{/(?:controls|libraries)(?:/|\z)|\.rb\z|/inspec\.\w+\z})
+      end
 
       def enter(name, archive)
         until name == archive

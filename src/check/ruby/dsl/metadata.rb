@@ -2,7 +2,7 @@ module Stead
   # A profile's inspec.yml.
   class Metadata
     TEXTS = %w[name version title maintainer summary license copyright copyright_email].freeze
-    SOURCES = %w[url git supermarket compliance].freeze
+    SOURCES = %w[path url git supermarket compliance].freeze
 
     attr_reader :path, :supports, :inputs, :depends
 
@@ -27,19 +27,11 @@ module Stead
       raise ProfileError, "#{Files.place(path, mapping, key)}: #{text}"
     end
 
-    # Returns the path of a dependency. One that would have to be fetched is looked for in the directories' vendor/.
-    def locate(entry, directories)
-      # The tests of Test Kitchen give paths from the current directory.
-      paths = entry['path'] ? [directories.first, '.'].map { |directory| Files.join(directory, entry['path'].to_s) } : []
-      found = paths.find { |path| Files.file?(path) || Files.directory?(path) }
-      return found if found
-
-      vendored = directories.filter_map { |directory| vendored(entry, directory) }.first
-      return Files.join(vendored, entry.fetch('relative_path', '.').to_s) if vendored
-
-      mistake(entry, 'path', "#{paths.first} does not exist") if entry['path']
-      mistake(entry, SOURCES.find { |key| entry[key] },
-              "the dependency '#{entry['name']}' is not fetched: put a copy in vendor/#{entry['name']}, or name one with 'path:'")
+    # Returns whether the profile's version meets the constraints of an entry of depends, such as "~> 2.1".
+    def satisfies?(constraints)
+      constraints.empty? || Gem::Requirement.new(constraints).satisfied_by?(Gem::Version.new(self['version']&.sub(/\+.*/, '') || 'none'))
+    rescue ArgumentError
+      false
     end
 
     private
@@ -64,22 +56,6 @@ module Stead
       unknown = known.keys.find { |key| !Host::KEYS.key?(key.to_s.tr('_', '-')) }
       mistake(entry, unknown, "supports has no condition '#{unknown}'#{Stead.suggestion(unknown, Host::KEYS.keys)}") if unknown
       known.transform_values(&:to_s)
-    end
-
-    # `inspec vendor` names each copy after the commit or checksum that it writes to inspec.lock.
-    def vendored(entry, directory)
-      lock = Files.join(directory, 'inspec.lock')
-      keys = Files.file?(lock) ? locked_keys(Files.mapping(lock, ProfileError)['depends'], entry['name']) : []
-      candidates = (keys << entry['name']).product(['', '.tar.gz', '.zip']).map { |parts| Files.join(directory, "vendor/#{parts.join}") }
-      candidates.find { |candidate| Files.directory?(candidate) || Files.archive?(candidate) }
-    end
-
-    def locked_keys(entries, name)
-      Array(entries).grep(Hash).flat_map do |entry|
-        source = entry['resolved_source']
-        own = entry['name'] == name && source.is_a?(Hash) ? source.values_at('sha256', 'ref').compact : []
-        own + locked_keys(entry['dependencies'], name)
-      end
     end
   end
 end

@@ -5,6 +5,14 @@ module Stead
     class << self
       attr_accessor :current
 
+      def url?(path)
+        path.include?('://') || path.start_with?('git@')
+      end
+
+      def label(path)
+        url?(path) ? ProfileSource.shown(path) : path
+      end
+
       def goss?(path)
         path.end_with?('.yaml', '.yml', '.json')
       end
@@ -13,20 +21,24 @@ module Stead
     # `controls` are its own by id, and `included` those that it takes from its dependencies.
     attr_reader :path, :metadata, :inputs, :controls, :included, :skipped_ids, :status, :backend, :code_paths
 
-    def initialize(path, settings, parent = nil)
-      @path = Files.clean(path)
+    # `lock` is nil without dependencies, and `records` are what it would write of them.
+    attr_reader :lock, :records
+
+    # `locked` are the records of a dependency's own dependencies in inspec.lock.
+    def initialize(path, settings, parent = nil, locked = nil)
+      @path = Profile.url?(path) ? ProfileLock.open(path) : Files.clean(path)
       @parent = parent
       @controls = {}
       @included = []
       @skipped_ids = []
       @files = []
       @backend = Backend.new(self)
-      find_files(path)
+      find_files(Profile.label(path))
       @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
       parse_goss if Profile.goss?(@path) && @code_paths.empty?
       @inputs = Inputs.new(settings)
       @dependencies = {}
-      metadata.depends.each { |entry| add_dependency(entry, settings) }
+      add_dependencies(settings, locked)
       metadata.inputs.each { |entry| declare_input(entry) }
     end
 
@@ -119,7 +131,6 @@ module Stead
     private
 
     def find_files(label)
-      raise UsageError, "#{label}: profiles are not fetched; download it, and name the copy" if label.match?(%r{\A(\w+://|git@)})
       raise UsageError, 'the name of the profile is empty' if label.empty?
 
       root = Files.archive?(path) ? Files.unpack(path) : path
@@ -147,15 +158,42 @@ module Stead
       Goss.parse(path)
     end
 
-    def add_dependency(entry, settings)
-      found = metadata.locate(entry, lineage)
+    # An entry with a path needs no name, and is then known by its position.
+    def add_dependencies(settings, locked)
+      @lock = @parent&.lock || ProfileLock.new(@directory) unless metadata.depends.empty?
+      locked = Array(@parent ? locked : lock&.records).grep(Hash)
+      @records = metadata.depends.each_with_index.map do |entry, index|
+        add_dependency(entry, settings, entry['name'] ? locked.find { |record| record['name'].to_s == entry['name'].to_s } : locked[index])
+      end
+    end
+
+    # Returns the dependency's new record.
+    def add_dependency(entry, settings, locked)
+      found, record = locate(entry, locked)
       if lineage.any? { |directory| real_path(directory) == real_path(found) }
         metadata.mistake(entry, 'name', "the dependency '#{entry['name']}' depends on itself")
       end
-      profile = Profile.new(found, settings, self)
+      profile = Profile.new(found, settings, self, locked && locked['dependencies'])
       name = (entry['name'] ||= profile.name).to_s
       metadata.mistake(entry, 'name', "two dependencies have the name '#{name}'") if @dependencies[name]
       @dependencies[name] = profile
+      { 'name' => name }.merge(record).merge('version_constraints' => check_version(entry, profile, record), 'dependencies' => profile.records)
+    end
+
+    def locate(entry, locked)
+      lock.resolve(entry, locked, lineage)
+    rescue FileError => e
+      metadata.mistake(entry, Metadata::SOURCES.find { |key| entry[key] }, e.message)
+    end
+
+    # Returns the constraints. A copy that the user has put in place runs whatever its version.
+    def check_version(entry, profile, record)
+      constraints = Array(entry['version']).flat_map { |text| text.to_s.split(',') }.map(&:strip)
+      return constraints if profile.metadata.satisfies?(constraints)
+
+      message = "the dependency '#{entry['name']}' has the version '#{profile.metadata['version']}', which is not #{constraints.join(', ')}"
+      record['declared'] ? metadata.mistake(entry, 'version', message) : Main.complain("warning: #{message}")
+      constraints
     end
 
     def real_path(name)

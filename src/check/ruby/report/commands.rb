@@ -5,7 +5,7 @@ module Stead
     CODES = { Outcome::PASSED => 0, Outcome::SKIPPED => 0, Outcome::NOT_LOADED => 78 }.freeze
 
     def refused_flags
-      %w[format no-distinct-exit]
+      %w[format overwrite no-distinct-exit]
     end
 
     def prepare
@@ -33,7 +33,7 @@ module Stead
     end
 
     def refused_flags
-      @options.keys - flags - %w[format color no-color version]
+      @options.keys - flags - %w[format color no-color no-create-lockfile version]
     end
 
     def flags
@@ -83,6 +83,22 @@ module Stead
     end
   end
 
+  class VendorCommand < RecordCommand
+    def flags
+      %w[overwrite]
+    end
+
+    def prepare
+      directory = @arguments.first || '.'
+      raise UsageError, 'vendor takes one directory with an inspec.yml' unless @arguments.size < 2 && File.file?("#{directory}/inspec.yml")
+
+      profile = Profile.new(directory, [])
+      (profile.lock || ProfileLock.new(directory)).vendor(profile.records)
+      print_record({ depends: profile.records }) { "The dependencies of #{profile.name} are locked and vendored." }
+      0
+    end
+  end
+
   # Reads and compiles a profile, and runs none of it.
   class CheckCommand < RecordCommand
     def flags
@@ -93,10 +109,10 @@ module Stead
       raise UsageError, 'check takes one profile' unless @arguments.size == 1
 
       errors, warnings = findings
-      summary = { valid: errors.empty?, location: @arguments.first, profile: @profile&.name, timestamp: Time.now.iso8601 }
+      summary = { valid: errors.empty?, location: Profile.label(@arguments.first), profile: @profile&.name, timestamp: Time.now.iso8601 }
       print_record({ summary: summary, errors: errors.map { |text| { msg: text } }, warnings: warnings.map { |text| { msg: text } } }) do
         [*errors.map { |text| "error: #{text}" }, *warnings.map { |text| "warning: #{text}" },
-         "#{@arguments.first} is #{'not ' unless errors.empty?}valid."].join("\n")
+         "#{summary[:location]} is #{'not ' unless errors.empty?}valid."].join("\n")
       end
       errors.empty? ? 0 : 1
     end

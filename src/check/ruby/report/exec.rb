@@ -11,7 +11,7 @@ module Stead
     end
 
     def refused_flags
-      %w[format gossfile]
+      %w[format gossfile overwrite]
     end
 
     def prepare
@@ -23,6 +23,7 @@ module Stead
       @settings = Inputs.from_command_line(@options)
       @profiles = @paths.map { |path| Profile.new(path, @settings) }
       @profiles.each { |profile| validate(profile) }
+      @profiles.each { |profile| profile.lock&.create(profile.records) } unless @options['no-create-lockfile']
       nil
     end
 

@@ -2,9 +2,9 @@ module Stead
   # The methods that lib/ruby/command.h describes.
   module Main
     COMMANDS = { 'exec' => :ExecCommand, 'validate' => :ValidateCommand, 'check' => :CheckCommand, 'detect' => :DetectCommand,
-                 'version' => :VersionCommand }.freeze
+                 'vendor' => :VendorCommand, 'version' => :VersionCommand }.freeze
     UNSUPPORTED = %w[archive artifact automate clear_cache compliance env export habitat init json license plugin schema shell sign
-                     supermarket vendor add autoadd render serve].freeze
+                     supermarket add autoadd render serve].freeze
 
     PRELOAD_TARGETS = 3 # For more, loading everything once costs less than loading what is needed in each child.
 

@@ -1,0 +1,15 @@
+/*
+ * fetch: what the Ruby that fetches profiles needs from C, which is child processes and
+ * a temporary directory. Each method raises Stead::FileError when it fails.
+ */
+#ifndef CHECK_FETCH_H
+#define CHECK_FETCH_H
+
+#define FETCHED_MAX ((size_t)64 << 20) /* Stead.read_file could not read more from the cache. */
+
+struct mrb_state;
+
+/* Defines Stead.capture, make_temporary and remove_tree. */
+void fetch_define(struct mrb_state *mrb);
+
+#endif
