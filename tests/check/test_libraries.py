@@ -17,6 +17,11 @@ VALUES = [
     ("%w[file directory].map { |type| Object.new.extend(FindFiles).find_files(Dir.pwd + '/*.rb', type: type).size }", "[1, 0]"),
     ("%w[12 1a].map { |text| Object.new.extend(Converter).convert_to_i(text) }", "[12, '1a']"),
     ("inspec.local_transport?", "true"),
+    ("Class.new(Hashie::Mash) { disable_warnings }.new(a: 1).a", "1"),
+    ("input('h', value: { 'a' => { b: 1 } }).then { |h| [h.a['b'], h.key?(:a), h.fetch(:a).size, h[:c], (h.c rescue 0)] }",
+     "[1, true, 1, nil, 0]"),
+    ("Inspec::Resources::Http::Worker::Remote.new(inspec, 'PUT', 'http://localhost/', {}).to_s", "'HTTP PUT on http://localhost/'"),
+    ("Semverse::Version.new('8.10').then { |v| [v.major, v.minor, v.patch, v > Semverse::Version.new('8.9.1')] }", "[8, 10, 0, true]"),
     ("[file('test.rb').file.stat[:type], file('none').file.stat, mount('/').file.path]", "[:file, {}, '/']"),
     ("auditd_conf('test.rb').conf_path", "'test.rb'"),
     (r"parse_config('a b c', assignment_re: /(.) (.) (.)/, key_vals: 2).a", "%w[b c]"),
@@ -107,3 +112,22 @@ def test_what_programs_report(check):
         describe(auditd_rules.syscall('chmod').action) { it { should eq ['always'] } }
         describe(firewalld.service_ports_enabled_in_zone('ssh', 'public')) { it { should eq ['22/tcp'] } }
         """, env={"PATH": str(check.directory / "bin")}) == ["passed"] * 2
+
+
+@pytest.mark.parametrize("need", ["require 'parslet'", "Parslet::Parser"])
+def test_a_library_that_needs_a_gem_fails_the_users_of_its_resource(check, need):
+    library = f"{need}\nclass Own < Inspec.resource(1)\n  name 'file'\nend\n"
+    check.write("p/libraries/own.rb", library)
+    check.write("p/controls/a.rb", """
+        control('a') { describe(file('/none')) { it { should_not exist } } }
+        control('b') { describe(os) { it { should be_linux } } }""")
+    controls = check.controls("p")
+    assert [outcomes(controls[name]["results"]) for name in "ab"] == [["error"], ["passed"]]
+    assert "did not load: p/libraries/own.rb:1" in controls["a"]["results"][0]["message"]
+    check.write("p/libraries/own.rb", library + "RSpec::Matchers.define(:be_linux) { match { false } }")
+    assert check.run("exec", "p").returncode == 102
+
+
+def test_require_takes_a_path(check):
+    check.write("helper.rb", "def answer = 42")
+    assert check.statuses("require File.join(__dir__, 'helper')\ndescribe(answer) { it { should eq 42 } }") == ["passed"]

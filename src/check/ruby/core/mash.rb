@@ -2,6 +2,9 @@
 module Hashie
   # Its keys are strings, and the hashes within it are Mashes too.
   class Mash < Hash
+    # Hashie warns of keys that hide methods, and stead never does.
+    def self.disable_warnings(*); end
+
     def initialize(source = nil)
       raise ArgumentError, 'a Mash with a default is not supported' if block_given?
 

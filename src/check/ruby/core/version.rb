@@ -86,3 +86,10 @@ module Gem
     end
   end
 end
+
+# InSpec depends on this gem, so profiles use it too.
+module Semverse
+  class Version < Gem::Version
+    %i[major minor patch].each_with_index { |name, index| define_method(name) { to_s[/\A[\d.]*/].split('.')[index].to_i } }
+  end
+end

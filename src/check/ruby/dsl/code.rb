@@ -3,10 +3,11 @@ module Stead
   class Code
     # `require` has nothing to do for these, since they are built in.
     BUILT_IN = %w[base64 csv date digest forwardable hashie inspec ipaddr json matchers ostruct pathname pp psych resources rexml rspec
-                  rubygems set shellwords time uri utils yaml English].freeze
+                  rubygems semverse set shellwords time uri utils yaml English].freeze
     # These are missing. Libraries often require them for one rare branch, so only the use of their constants is an error.
     MISSING = %w[cgi erb etc faraday fileutils find logger net nokogiri open3 open-uri openssl pry resolv securerandom socket stringio
                  tempfile timeout tmpdir train zlib].freeze
+    RESOURCE_NAME = /^[ \t]+name[ (]+['":](\w+)/.freeze
     FRAME = /:\d+(?::in |\z)/.freeze
     BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
 
@@ -50,6 +51,20 @@ module Stead
         @required[path] = true
         load(path).run(Library.new, Object)
         true
+      rescue LoadError, NameError => e
+        disable_resources(load(path).text, e)
+      end
+
+      # A library that needs a gem or a class which stead lacks fails only the users of its resources. Without one that defines
+      # matchers, tests could silently get other matchers, so that stops the profile.
+      def disable_resources(text, error)
+        names = text.scan(RESOURCE_NAME).flatten
+        raise error if names.empty? || text.include?('RSpec')
+
+        cause = Stead.explain(error)
+        warn "stead check: warning: #{cause}"
+        unusable = Class.new { define_singleton_method(:new) { |*| raise ProfileError, "the resource's library did not load: #{cause}" } }
+        names.each { |name| Resources.register(name, unusable) }
       end
 
       # This stands in for `defined?`.
@@ -70,6 +85,7 @@ module Stead
 
       def require_name(name)
         path = Profile.current&.library(name)
+        path ||= [name, "#{name}.rb"].find { |file| Files.file?(file) } if name.start_with?('/', './', '../')
         return require_file(path) if path
         return false if (BUILT_IN + MISSING).include?(name.split('/').first)
 
@@ -158,7 +174,7 @@ module Stead
 
     # Many libraries are copies of InSpec's resources. They must not reopen stead's classes, which differ in all but their names.
     def with_own_namespace(source)
-      return source unless source.include?('module Inspec::Resources') && source.match?(/^ +name[ (]+['"]/)
+      return source unless source.include?('module Inspec::Resources') && source.match?(RESOURCE_NAME)
 
       source.__replace(/^module Inspec::Resources\b(?!:)/, false) { 'module Stead::LibraryResources' }
     end

@@ -16,6 +16,10 @@ module Stead
 
     class Missing < ProfileError; end
 
+    module KeysAsMethods
+      def method_missing(name, *arguments) = arguments.empty? && key?(name) ? self[name] : super
+    end
+
     # `text` is what --input was given, before it was read as a number or the like.
     Input = Struct.new(:options, :priority, :value, :text)
     Setting = Struct.new(:name, :value, :priority, :text)
@@ -119,10 +123,10 @@ module Stead
       raise ProfileError, "the input '#{name}' has the unknown type #{word}; known are #{TYPES.keys.map(&:capitalize).join(', ')}"
     end
 
-    # Profiles index the mappings of their inputs with strings and with symbols.
+    # Profiles index the mappings of their inputs with strings and with symbols, and call their keys.
     def with_either_key(value)
       (value.is_a?(Hash) ? value.values : value).each { |item| with_either_key(item) } if value.is_a?(Hash) || value.is_a?(Array)
-      value.default_proc = proc { |hash, key| hash.fetch(key.is_a?(Symbol) ? key.to_s : key.to_s.to_sym, nil) } if value.is_a?(Hash)
+      value.extend(FilterTable::EitherKey, KeysAsMethods).default_proc = FilterTable::EitherKey::DEFAULT if value.is_a?(Hash)
       value
     end
   end

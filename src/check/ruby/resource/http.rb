@@ -138,6 +138,13 @@ module Inspec::Resources
                  enable_remote_worker].freeze
     TIMEOUT_SECONDS = 60 # The default for connecting, and again for reading.
 
+    # Libraries make their requests with this class of InSpec.
+    module Worker
+      module Remote
+        def self.new(_inspec, method, url, options) = Http.new(url, options.merge(method: method))
+      end
+    end
+
     def initialize(url, options = {})
       @url = url.to_s
       self.__arguments = [resource_id] # Reports show these, and the options may hold credentials.
