@@ -8,6 +8,7 @@
 #include <mruby/proc.h>
 
 #include "check/fetch.h"
+#include "check/formats.h"
 #include "check/goss.h"
 #include "check/unpack.h"
 #include "ruby/units.h"
@@ -171,6 +172,7 @@ void check_define(mrb_state *mrb)
     struct RClass *stead = mrb_define_module(mrb, "Stead");
 
     fetch_define(mrb);
+    formats_define(mrb);
     goss_define(mrb);
     goss_template_define(mrb);
     mrb_define_class_method(mrb, stead, "unpack", stead_unpack, MRB_ARGS_REQ(1));

@@ -1,6 +1,7 @@
 # Sources of stead-check; the program itself is made in bin/.
-check_sources = files('command.c', 'conf.c', 'fetch.c', 'host_code.c', 'unpack.c')
-check_deps = [dep_ruby]
+check_sources = files('command.c', 'conf.c', 'fetch.c', 'formats.c', 'host_code.c', 'unpack.c')
+dep_xml_headers = dependency('libxml-2.0', include_type: 'system').partial_dependency(compile_args: true)
+check_deps = [dep_ruby, dep_toml, dep_xml_headers]
 
 subdir('ruby')
 check_bytecode = custom_target('check_bytecode', output: 'bytecode.c', capture: true,

@@ -49,9 +49,10 @@ static int await(int fd, short events, uint64_t end_ns)
     return -ETIMEDOUT;
 }
 
-/* Sends the input, and reads one datagram, or a stream to its end. */
+/* Sends the input, and reads one datagram, or a stream until it ends or there is enough. */
 static int exchange(struct op_call *c, int fd, bool is_stream, uint64_t end_ns)
 {
+    int64_t wanted = json_get_i64(c->request, "enough", INT64_MAX);
     uint8_t bytes[READ_SIZE];
 
     for (struct slice rest = c->input; rest.n;) {
@@ -68,8 +69,9 @@ static int exchange(struct op_call *c, int fd, bool is_stream, uint64_t end_ns)
             return r ?: -errno;
         if (n > 0 && buf_append(c->body, bytes, (size_t)n) < 0)
             return -EFBIG;
-        if (n == 0 || (n > 0 && !is_stream))
+        if (n == 0 || (n > 0 && (!is_stream || n >= wanted)))
             return 0;
+        wanted -= n > 0 ? n : 0;
     }
 }
 

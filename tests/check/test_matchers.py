@@ -108,7 +108,7 @@ MISTAKES = [
     ("describe thing do it { (should be_borken) rescue nil } end", "unknown matcher"),
     ("describe thing do it { should eq input('unset') } end", "has no value"),
     ("describe thing do it { require 'aws-sdk' } end", "gems are not supported"),
-    ("describe thing do it { require 'rexml/document'; should_not be_a REXML } end", "uninitialized constant REXML"),
+    ("describe thing do it { require 'nokogiri'; should_not be_a Nokogiri } end", "uninitialized constant Nokogiri"),
     ("describe thing", "needs a subject and a block"),
     ("def deep = deep; deep", "tack"),
     ("impact 7", "impact is a number from 0 to 1"),

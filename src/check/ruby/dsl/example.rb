@@ -270,6 +270,7 @@ module Stead
     end
 
     def __property(owner, property)
+      return property.inject(owner) { |inner, key| inner[key] } if property.is_a?(Array) && owner.is_a?(Hash)
       return __step(owner) { owner[*property] } if property.is_a?(Array)
 
       property.to_s.split('.').each { |name| owner = __step(owner) { __member(owner, name) } }
