@@ -6,6 +6,7 @@ import os
 import subprocess
 import uuid
 
+from harness import plan_file
 from harness.ring import program
 from harness.vault import b64, inherited_environment
 
@@ -82,13 +83,16 @@ class Backend:
 
 
 def submit(server, token, name, *actions, file=None, **summary):
-    """Stores a plan with one change for each action."""
-    file = file or os.urandom(20)
+    """Stores a plan with one change for each action. Unless a file is given, it has a new one with those changes."""
+    changes = summary.get("changes", [{"address": f"t.r{i}", "type": "t", "action": action} for i, action in enumerate(actions)])
     with server.new_client(token) as c:
-        version = c.must(c.read(f"{MOUNT}/versions/{name}")).data["current_version"]
+        history = c.must(c.read(f"{MOUNT}/versions/{name}")).data
+        version = history["current_version"]
+        prior = {key: v[key] for v in history["versions"] if v["version"] == version for key in ("serial", "lineage")}
+        message = plan_file.message(*(plan_file.change(one.get("address", ""), one["action"]) for one in changes))
+        file = file or plan_file.archive(message, ("unique", os.urandom(20)), **prior)
         summary = {"format": 1, "state": name, "state_version": version, "plan_sha256": hashlib.sha256(file).hexdigest(),
-                   "changes": [{"address": f"t.r{i}", "type": "t", "action": action} for i, action in enumerate(actions)],
-                   "provisioners": [], **summary}
+                   "changes": changes, "provisioners": [], **summary}
         return c.write(f"{MOUNT}/submit/{name}", summary=json.dumps(summary), file=b64(file))
 
 

@@ -4,9 +4,11 @@ import json
 import lzma
 import os
 import pathlib
+import shutil
 
 import pytest
 
+from harness.server import Server
 from harness.tfstate import PLAN, Backend, login, set_up, state_text, submit
 from harness.vault import b64
 from harness.wait import until
@@ -71,6 +73,107 @@ def test_of_many_applies_at_once_one_gets_the_plan(team):
         return t.lock().status == 200 and t.unlock().status == 200
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         assert sum(pool.map(apply, [team.tofu(plan) for _ in range(8)])) == 1
+
+
+def test_only_the_requester_or_a_named_applier_gets_the_lock(team, vault):
+    plan = team.plan("delete")
+    team.approve(plan)
+    bob = Backend(vault, login(vault, "bob", "developer"), team.name, plan["id"])
+    vault.policy("applier", refusal(bob.lock()).partition("policy line: ")[2])
+    ci = Backend(vault, login(vault, "ci", "developer", "applier"), team.name, plan["id"])
+    bob.id = ci.id
+    assert [r.status for r in (ci.lock(), bob.post(state_text(2)), ci.post(state_text(1)))] == [200, 409, 200]
+
+
+def test_the_restore_of_a_version_revives_no_plan(team, root):
+    team.tofu(team.plan("create")).apply(state_text(1))
+    used, other = team.plan("create"), team.plan("create")
+    team.tofu(used).apply(state_text(2))
+    team.rules(protected=False)
+    root.must(root.write(f"terraform/restore/{team.name}", version=1))
+    assert "used" in refusal(team.tofu(used).lock()) and "stale" in refusal(team.tofu(other).lock())
+
+
+def check_restore(server, save, restore):
+    team = Team(set_up(server), server.client, "db")
+    approved, passed = team.plan("delete"), team.plan("create")
+    team.approve(approved)
+    backup = save()
+    team.tofu(approved).apply(state_text(1))
+    restore(backup)
+    until(lambda: team.tofu().get().status == 404)
+    for plan in approved, passed:
+        assert "waits for approval" in refusal(team.tofu(plan).lock())
+    team.client = server.client
+    assert "make sure that it was not applied" in team.approve(approved).data["reasons"][-1]
+    team.tofu(approved).apply(state_text(1))
+
+
+def check_snapshot(server):
+    c, path = server.client, "/v1/sys/storage/raft/snapshot"
+    headers = {"X-Vault-Token": server.root_token}
+    check_restore(server, lambda: c.raw("GET", path, None, headers).body, lambda body: c.must(c.raw("POST", path, body, headers)))
+
+
+def test_a_snapshot_revives_no_approval(fresh):
+    check_snapshot(fresh)
+
+
+def test_a_copy_of_the_file_revives_no_approval(fresh):
+    def restore(content):
+        fresh.kill()
+        (fresh.storage / "store.db").write_bytes(content)
+        fresh.start().unseal()
+    check_restore(fresh, (fresh.storage / "store.db").read_bytes, restore)
+
+
+@pytest.mark.slow
+def test_a_snapshot_of_raft_revives_no_approval_and_standbys_know_the_status(raft):
+    leader, *standbys = raft.voters()
+    check_snapshot(leader)
+    plan = submit(leader, leader.root_token, "shop/db", "create").data
+    assert [node.client.read(f"terraform/plan/{plan['id']}").data["status"] for node in standbys] == ["passed"] * 2
+
+
+@pytest.mark.slow
+def test_a_backup_of_etcd_under_a_running_vault_revives_no_approval(etcd, join):
+    def restore(backup):
+        etcd.stop()
+        shutil.rmtree(etcd.data_dir)
+        backup.rename(etcd.data_dir)
+        etcd.start()
+
+    def save():
+        etcd.stop()
+        backup = shutil.copytree(etcd.data_dir, etcd.dir / "backup")
+        etcd.start()
+        return backup
+    check_restore(join(), save, restore)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("quota", [38 << 20, 56 << 20])
+def test_states_leave_room_in_etcd_and_an_apply_is_refused_at_the_lock(join, quota):
+    def state():
+        return state_text(1, noise=b64(os.urandom(300_000)))
+    with Server(args=[f"--quota-backend-bytes={quota}"]) as etcd:
+        vault = set_up(join(etcd.start().url))
+        endless = Backend(vault, vault.root_token, "endless")
+        assert endless.lock().status == 200
+        t = Backend(vault, vault.root_token, "a")
+        while (response := t.lock()).status == 200:
+            assert [t.post(state()).status, t.unlock().status] == [200, 200]
+        assert "too little of that is left" in refusal(response) and submit(vault, t.token, "a", "create").status == 507
+        while (response := endless.post(state())).status == 200:
+            pass
+        assert "70%" in response.errors[0] and endless.unlock().status == 200 and login(vault, "ann", "developer")
+        vault.client.must(vault.client.write("kv/a", x=1))
+        assert etcd.api.Status().dbSizeInUse < 0.75 * quota
+        for name in "a", "endless":
+            for version in vault.client.read(f"terraform/versions/{name}").data["versions"][:-1]:
+                vault.client.must(vault.client.call("DELETE", f"terraform/versions/{name}", query={"version": version["version"]}))
+        etcd.api.Compact(revision=etcd.api.Status().header.revision, physical=True)
+        t.apply(state())
 
 
 def test_nobody_approves_their_own_plan(team, vault, root):

@@ -312,13 +312,15 @@ def test_plans_are_approved_by_somebody_else_or_rejected(vault, root, ui):
     ann, olga = tfstate.login(vault, "ann", "operator"), tfstate.login(vault, "olga", "operator")
     root.must(root.write("terraform/rules/shop/db", hold_all=True))
     rows = [dict(path="size_gb", before="20", after="200"), dict(path="password", after="(sensitive)"), dict(path="note", before=f"\n\u202e{MARKUP}")]
+    inputs = dict(commit="c0ffee", dirty=True, rendering=f"1 to add\n\u202e{MARKUP}")
     first, second = (root.must(tfstate.submit(vault, ann, "shop/db", changes=[dict(address="db.orders", type="db", action="replace", attributes=rows)],
-                                              provisioners=["db.hook"])).data["id"] for _ in range(2))
+                                              provisioners=["db.hook"], inputs=inputs)).data["id"] for _ in range(2))
     ui.enter(vault, "secrets", ann).press("2 plans waiting").press(first).shows("somebody else must approve")
     assert texts(ui, "main button") == ["Reject"]
     ui.confirm("Reject").shows("The plan is rejected").enter(vault, "auth", olga).press("1 plan waiting").shows("rejected").check("plans").press(second)
     ui.shows("+ size_gb = 200", f"- note = ??{MARKUP}", "contain a secret: 1", "db.hook", "not bound").check("plan")
-    ui.type("Comment (optional)", "fine").confirm("Approve").shows("The plan is approved")
+    ui.enter(vault, f"secrets/terraform/plans/{second}", olga).shows(f"1 to add\n?{MARKUP}", "c0ffee, with uncommitted", "the same resources")
+    ui.type("Comment (optional)", "fine").press("Approve").shows("The plan is approved")
     plans = [root.read(f"terraform/plan/{plan}").data for plan in (first, second)]
     assert [(plan["status"], plan["comment"]) for plan in plans] == [("rejected", ""), ("approved", "fine")]
     ui.press("terraform").press("Rules").press("shop/db").shows("Hold all")

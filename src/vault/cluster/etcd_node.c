@@ -59,6 +59,28 @@ static void catch_up(struct cluster *c)
  * The store's log.
  */
 
+/* Bulk writes soon cause a snapshot, which copies the whole store into etcd once more. */
+static uint64_t with_snapshot(struct cluster *c, uint64_t bytes)
+{
+    struct store_stats stats;
+
+    store_stats(c->store, &stats);
+    return bytes + stats.used_bytes;
+}
+
+static int check_bulk_room(struct store_log *log, uint64_t bytes)
+{
+    struct cluster *c = container_of(log, struct cluster, log);
+    const struct etcd_node *n = etcd_node_of(c);
+    struct etcd etcd = {0};
+    int r = etcd_open(&etcd, n->conf, (uint64_t)n->conf->request_timeout_s * NS_PER_S,
+                      &(struct err){0});
+
+    r = r < 0 ? ERR_UNAVAILABLE : etcd_space_check_bulk(&etcd, with_snapshot(c, bytes));
+    etcd_close(&etcd);
+    return r;
+}
+
 static int append(struct store_log *log, const struct batch *b, bool without_leader)
 {
     struct cluster *c = container_of(log, struct cluster, log);
@@ -71,7 +93,9 @@ static int append(struct store_log *log, const struct batch *b, bool without_lea
     pthread_mutex_unlock(&c->mutex);
     if (!lock_revision && !without_leader)
         return ERR_NOT_LEADER;
-    if (!etcd_space_admits(&n->space, &n->writer, b->priority, b->changes.n))
+    const uint64_t bytes =
+        b->priority == WRITE_BULK ? with_snapshot(c, b->changes.n) : b->changes.n;
+    if (!etcd_space_admits(&n->space, &n->writer, b->priority, bytes))
         return -ENOSPC;
     int r = etcd_log_append(&n->writer, b, lock_revision, patience_ns, &e);
     if (r == 0) {
@@ -188,7 +212,7 @@ int etcd_node_open(const struct etcd_storage_conf *conf, struct store *s, bool p
     uint64_t timeout_ns = (uint64_t)conf->request_timeout_s * NS_PER_S;
     struct etcd_node *n = xcalloc(1, sizeof *n);
 
-    n->cluster.log = (struct store_log){append, unconfirmed};
+    n->cluster.log = (struct store_log){append, unconfirmed, check_bulk_room};
     n->cluster.ha_enabled = conf->ha_enabled;
     n->conf = conf;
     cluster_init(&n->cluster, &ops, s);

@@ -46,7 +46,7 @@ static struct http_transfer *new_transfer(struct http_session *s, const struct f
     const struct slice sent = f->json.n ? f->json : f->form;
     const char *const headers[] = {f->json.n ? "Content-Type: application/json"
                                              : "Content-Type: application/x-www-form-urlencoded",
-                                   accept, bearer, NULL};
+                                   accept, bearer ?: f->header, bearer ? f->header : NULL, NULL};
     const struct http_transfer_conf conf = {
         .method = f->method
                       ?: sent.n ? "POST"

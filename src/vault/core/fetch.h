@@ -26,6 +26,7 @@ struct fetch {
     const char *basic;   /* a secret in base64, sent in the place of a bearer; NULL: none */
     struct slice *link;  /* gets the answer's Link header, in the arena; NULL: nobody wants it */
     const char *method;  /* NULL: as the body says */
+    const char *header;  /* One more line, or NULL. */
 };
 
 /* The body of any answer to ret_body (in the arena), its status to ret_status. 0; ERR_CONFIG (no

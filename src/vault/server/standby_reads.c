@@ -21,6 +21,7 @@ static const struct {
     {"cubbyhole", "*", READS},
     {"ssh", "*", READS},
     {"totp", "*", READS},
+    {"terraform-state", "plan[s/]*", 0},
     {"terraform-state", "*", READS},
     {"transit", "??crypt/*", ALL},
     {"transit", "sign/*", ALL},

@@ -139,6 +139,7 @@ static const struct {
     {"at-terraform-state0/state/*name", NULL},
     {"at-terraform-state0/lock/*name", NULL},
     {"at-terraform-state0/rules/*name", "{}"},
+    {"at-terraform-state0/webhooks/*name", "{\"url\":\"http://a\",\"ui_address\":\"http://b\"}"},
     {"auth/at-kubernetes0/role/:name",
      "{\"bound_service_account_names\":\"a\",\"bound_service_account_namespaces\":\"b\"}"},
     {"auth/at-oidc0/role/:name",

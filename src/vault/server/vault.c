@@ -9,6 +9,8 @@
 #include "vault/engine/ldap/ldap_account.h"
 #include "vault/engine/db_call.h"
 #include "vault/engine/pki/acme/acme.h"
+#include "vault/engine/tfstate/tfstate.h"
+#include "vault/engine/tfstate/webhook.h"
 #include "vault/identity/lockout.h"
 #include "vault/seal/recovery_mode.h"
 #include "vault/seal/seal.h"
@@ -282,6 +284,8 @@ static mount_work minute_work(const struct mount *m)
 
 static mount_work rotation_work(const struct mount *m)
 {
+    if (m->engine == &tfstate_engine)
+        return webhook_send_due;
     if (m->engine == &ldap_secrets_engine)
         return ldap_account_rotate_due;
     return m->engine == &database_engine ? db_static_rotate_due : NULL;

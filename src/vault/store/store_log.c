@@ -11,6 +11,11 @@ void store_set_log(struct store *s, struct store_log *log)
     s->log = log;
 }
 
+int store_check_bulk_room(struct store *s, uint64_t bytes)
+{
+    return s->log && s->log->check_bulk_room ? s->log->check_bulk_room(s->log, bytes) : 0;
+}
+
 bool store_has_log(const struct store *s)
 {
     return s->log;

@@ -26,11 +26,17 @@ struct store_log {
     /* It is called before a commit returns STORE_UNCONFIRMED, which is also the result if the store
      * could not keep an appended batch. The log may then be ahead of the store. It may be NULL. */
     void (*unconfirmed)(struct store_log *log);
+    /* As store_check_bulk_room. It may be NULL. */
+    int (*check_bulk_room)(struct store_log *log, uint64_t bytes);
 };
 
 /* Call it before the first transaction. The log must outlive the store's last commit. */
 void store_set_log(struct store *s, struct store_log *log);
 bool store_has_log(const struct store *s);
+/* Whether work may begin that will write this much with WRITE_BULK. Nothing is reserved. It may
+ * wait for the network, on any thread. Returns 0, also without a quota; -ENOSPC; or
+ * ERR_UNAVAILABLE. */
+int store_check_bulk_room(struct store *s, uint64_t bytes);
 /* The directory that the store was opened in, or NULL if it is in memory or staging. */
 const char *store_dir(const struct store *s);
 

@@ -47,8 +47,11 @@ const changesCard = (title, changes) => changes?.length > 0 && card(`${title} ($
   bar(toned(change.action), code(tame(change.address)), change.moved_from && h('small', {}, `moved from ${tame(change.moved_from)}`),
     change.imported_from && h('small', {}, `imported from ${tame(change.imported_from)}`)), (change.attributes ?? []).flatMap(attribute))));
 
-/** @param {string} id @param {any} summary */
-function caveats(id, {drift, changes, outputs, inputs, provisioners}) {
+/** @param {unknown} text */
+const renderingCard = text => card('As tofu shows it', text ? lines(String(text).replaceAll('\t', '    ').split('\n')) : 'This plan was stored without tofu\'s rendering.');
+
+/** @param {any} plan @param {any} summary */
+function caveats({id, confirmed: isConfirmed}, {drift, changes, outputs, inputs, provisioners}) {
   const rows = [drift, changes, outputs].flat().flatMap(change => change?.attributes ?? []);
   const hidden = NOT_SHOWN.flatMap(([pattern, why]) => {
     const count = rows.filter(row => pattern.test(row.before) || pattern.test(row.after)).length;
@@ -56,23 +59,24 @@ function caveats(id, {drift, changes, outputs, inputs, provisioners}) {
   });
   return card('What this page cannot tell', facts([['Not shown', hidden.length > 0 && h('div', {}, hidden)], ['Provisioners, whose commands are not shown', lines(provisioners)],
     ['Files that may change before the apply', inputs?.files ? lines(inputs.unbound) : 'All: this plan is not bound to its templates and scripts.']]),
-  notice('', 'This summary comes from the requester. In a checkout, ', code(`stead plan show --verify ${id}`), ' checks it against the plan file.'));
+  notice(isConfirmed ? '' : 'warn', isConfirmed ? 'vault has found the same resources and actions in the plan file. The rest' : 'vault has not confirmed these changes. This summary',
+    ' comes from the requester. In a checkout, ', code(`stead plan show --verify ${id}`), ' checks it against the plan file.'));
 }
 
 /** @param {Mount} mount @param {any} plan */
-async function reviewCard(mount, {id, hash, status, changes, requested_by: requester}) {
+async function reviewCard(mount, {id, hash, status, requested_by: requester}) {
   const [approves, rejects, self] = await Promise.all([status === 'held' && may('update', `${mount.path}approve/${id}`),
     ['held', 'passed', 'approved'].includes(status) && may('update', `${mount.path}reject/${id}`), read('auth/token/lookup-self').catch(denied)]);
   const obstacle = self && (!self.entity_id ? 'A token without an entity, such as a root token, cannot approve. Sign in with an auth method.'
     : self.entity_id === requester.entity_id && 'You have requested this plan, so somebody else must approve it.'), comment = input();
   /** @param {string} verb @param {string} question @param {object} body @param {string} style */
   const review = (verb, question, body, style) => button(verb, async () => {
-    if (!await confirmed(verb, question)) return;
+    if (question && !await confirmed(verb, question)) return;
     toast(`The plan is ${(await write(`${mount.path}${verb.toLowerCase()}/${id}`, {...body, comment: comment.value})).status}.`);
     await refresh();
   }, {class: style});
   return (approves || rejects) && card('Review', approves && obstacle && notice('', obstacle), field('Comment (optional)', comment), bar(
-    approves && !obstacle && review('Approve', `${id} can then be applied once, with its ${plural(changes, 'change')}.`, {hash}, 'primary'),
+    approves && !obstacle && review('Approve', '', {hash}, 'primary'),
     rejects && review('Reject', `${id} can then never be applied.`, {}, 'risky')));
 }
 
@@ -82,9 +86,12 @@ async function planPage(mount, {args: {id}}) {
   return {title: plan.id, above: mount.above, body: [
     card('', facts([['Status', bar(toned(plan.status), !plan.protected && 'The state had no rules.')], ['Held for', lines(plan.reasons)],
       ['Requested', event(plan.requested_by, plan.created)], ['Reviewed', event(plan.reviewed_by, plan.reviewed)], ['Comment', tame(plan.comment)],
-      ['Applied', event(plan.applied_by, plan.applied)], ['Expires', time(plan.expires)], ['Planned with', lines(summary.inputs?.options)], ['Hash', code(plan.hash)]])),
+      ['Applied', event(plan.applied_by, plan.applied)], ['Expires', time(plan.expires)], ['Webhook', plan.webhook],
+      ['Commit', tame(summary.inputs?.commit ?? 'unknown') + (summary.inputs?.dirty ? ', with uncommitted changes' : '')],
+      ['Planned with', lines(summary.inputs?.options)], ['Options in the plan file', lines(plan.options)], ['Hash', code(plan.hash)]])),
+    renderingCard(summary.inputs?.rendering),
     changesCard('Changed outside the configuration', summary.drift), changesCard('Resources', summary.changes), changesCard('Outputs', summary.outputs),
-    caveats(plan.id, summary), await reviewCard(mount, plan)]};
+    caveats(plan, summary), await reviewCard(mount, plan)]};
 }
 
 /** @type {import('./mounts.js').View} */

@@ -63,21 +63,6 @@ static int read_piece(struct request *rq, struct slice blob, size_t index, uint8
     return 0;
 }
 
-/* What is written after the mount was removed would stay in the storage for ever. */
-static int enter_mount(struct request *rq, const struct mount *mount)
-{
-    const struct mounts *mounts;
-    const int r = mounts_get(&rq->root, &mounts);
-
-    if (r < 0)
-        return r;
-    const struct mount *now = mounts_by_accessor(mounts, mount->accessor);
-    if (!now || now->tainted)
-        return ERR_UNAVAILABLE;
-    rq->view = view_sub_slice(&rq->root, mount->storage);
-    return 0;
-}
-
 static int put_piece(struct request *rq, const struct upload *u)
 {
     return view_put(&rq->view, piece_key(rq, u->id, u->index, u->piece.p == u->packed), u->piece);
@@ -87,7 +72,7 @@ static int store_early_piece(struct request *rq, void *ctx)
 {
     const struct upload *u = ctx;
     struct json *record = json_obj(rq->arena);
-    int r = enter_mount(rq, u->mount);
+    int r = tf_record_enter_mount(rq, u->mount);
 
     json_set_cstr(record, "created", tf_record_now(rq));
     if (r == 0)
@@ -111,13 +96,13 @@ static int abandon(struct request *rq, void *ctx)
 {
     const struct upload *u = ctx;
 
-    return enter_mount(rq, u->mount) ?: remove_upload(rq, u->id);
+    return tf_record_enter_mount(rq, u->mount) ?: remove_upload(rq, u->id);
 }
 
 static int finish(struct request *rq, const struct upload *u, blob_decide_fn *decide, void *ctx)
 {
     struct json *record;
-    int r = enter_mount(rq, u->mount);
+    int r = tf_record_enter_mount(rq, u->mount);
 
     if (r == 0 && u->last)
         r = tf_record_get(rq, "upload", u->id, &record);

@@ -1,11 +1,17 @@
 #include "vault/engine/tfstate/history.h"
 
+#include "vault/core/place.h"
+#include "vault/core/vault.h"
 #include "vault/engine/tfstate/blob.h"
 #include "vault/engine/tfstate/record.h"
+#include "vault/store/store_log.h"
 
 #define VERSIONS_DEFAULT 100
 #define VERSIONS_MAX     1000 /* The list of a state's versions is one record. */
 #define BYTES_DEFAULT    134217728
+/* An apply needs room for this many times its state. A usual state compresses to a tenth, so that
+ * lasts for 50 writes, or a quarter of an hour. */
+#define APPLY_COPIES 10
 
 #define TEXT_OF(x)     #x
 #define NUMBER_TEXT(x) TEXT_OF(x)
@@ -107,6 +113,24 @@ int history_save(struct request *rq, struct history *h)
     json_set_cstr(record, "last", json_i64(rq->arena, h->last));
     json_set_cstr(record, "versions", json_clone(rq->arena, h->versions));
     return tf_record_put(rq, "state", h->name, record);
+}
+
+int history_check_room(struct request *rq, struct slice name, const char **ret_refusal)
+{
+    struct history h = {0};
+    int r = history_load(rq, name, &h);
+
+    if (r != 0)
+        return r;
+    const int64_t bytes = json_get_i64(history_find(&h, h.current), "bytes", 0);
+    place_wait(rq->vault, true);
+    r = store_check_bulk_room(rq->vault->store, APPLY_COPIES * (uint64_t)bytes);
+    place_wait(rq->vault, false);
+    if (r != -ENOSPC)
+        return r;
+    *ret_refusal = "States and plans may fill only 70% of etcd's quota, and too little of that is "
+                   "left for an apply. Compact etcd, delete old versions, or raise the quota.";
+    return 0;
 }
 
 static struct json *limits_record(struct request *rq, const struct limits *max)

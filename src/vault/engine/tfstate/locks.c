@@ -2,6 +2,7 @@
 
 #include "vault/core/mount.h"
 #include "vault/core/token_data.h"
+#include "vault/engine/tfstate/history.h"
 #include "vault/engine/tfstate/plan_record.h"
 #include "vault/engine/tfstate/record.h"
 #include "vault/engine/tfstate/rules.h"
@@ -183,6 +184,8 @@ static int take_lock(struct request *rq)
     r = check_capabilities(rq, name, writes, &refusal);
     if (r == 0 && !refusal)
         r = check_protection(rq, name, operation, &refusal);
+    if (r == 0 && !refusal && !held && slice_eq_str(operation, "OperationTypeApply"))
+        r = history_check_room(rq, name, &refusal);
     if (r < 0 || refusal)
         return r ?: refuse(rq, NULL, refusal);
     return held ? refuse_held(rq, held) : grant(rq, name, lock);

@@ -8,11 +8,16 @@
  * The first three are open. An open plan can be rejected. It is expired once its time is over, and
  * stale once the state has another version; these two are never stored. A plan's id is the name of
  * its state, a slash, and the beginning of its hash.
+ *
+ * A backup brings back plans that were applied after it, and nothing in a copied file or a restored
+ * etcd shows that. But no restore happens while one node stays unsealed and active, which is called
+ * a term here. So a protected state's plan that became ready in another term is held again.
  */
 #ifndef VAULT_ENGINE_TFSTATE_PLAN_RECORD_H
 #define VAULT_ENGINE_TFSTATE_PLAN_RECORD_H
 
 #include "vault/core/engine.h"
+#include "vault/engine/tfstate/plan_file.h"
 
 #define PLAN_ID_CHARS 12
 
@@ -49,16 +54,17 @@ int plan_delete(struct request *rq, const struct plan *p);
 const char *plan_status_text(enum plan_status status);
 /* Reads the text of the summary. Returns as blob_read does. */
 int plan_read_summary(struct request *rq, const struct plan *p, struct slice *ret);
-/* Gives the reasons for which the state's present rules hold the summary, as rules_check does. */
-int plan_check_rules(struct request *rq, struct slice state, const struct json *summary,
-                     struct json **ret_reasons);
+/* Judges the file by the rules, which may be NULL, and saves the plan as held or passed. The record
+ * keeps nothing that points into the file. Returns 0 or a failure. */
+int plan_judge(struct request *rq, struct plan *p, const struct json *rules,
+               const struct json *summary, const struct plan_file *file);
 
 /* Takes the plan for one apply. Returns 0 with *ret_refusal NULL if it is now applying, or with a
  * sentence that says why not and what to do; or a failure. */
 int plan_begin_apply(struct request *rq, struct slice id, const char **ret_refusal);
 /* Ends an apply as PLAN_USED or PLAN_INTERRUPTED. */
 int plan_end_apply(struct request *rq, struct slice id, enum plan_status status);
-/* Deletes the plans that expired long ago. */
+/* Deletes the plans that expired long ago, and stores that those of an earlier term are held. */
 int plan_tidy(struct request *rq);
 
 extern const struct route plan_routes[];

@@ -7,6 +7,7 @@
 #include "vault/engine/tfstate/record.h"
 #include "vault/engine/tfstate/rules.h"
 #include "vault/engine/tfstate/rules_check.h"
+#include "vault/core/place.h"
 #include "vault/core/token_data.h"
 #include "vault/identity/identity.h"
 
@@ -18,6 +19,7 @@ struct submission {
     struct slice state, id, hash;
     struct json *summary;
     size_t summary_bytes, bytes;
+    struct plan_file file;
 };
 
 /* Deletes the oldest plan that is over if the state has PLANS_MAX of them. */
@@ -65,8 +67,6 @@ static struct json *new_record(struct request *rq, const struct submission *s,
     json_set_cstr(record, "state_version", json_i64(a, h->current));
     json_set_cstr(record, "state_sha256",
                   tf_record_text(rq, json_get_str(history_find(h, h->current), "sha256")));
-    json_set_cstr(record, "protected", json_bool(a, rules != NULL));
-    json_set_cstr(record, "changes", json_i64(a, (int64_t)json_get(s->summary, "changes")->n));
     json_set_cstr(record, "requested_by", caller_record(rq));
     json_set_cstr(record, "created", tf_record_now(rq));
     json_set_cstr(record, "expires", json_str(a, time_rfc3339(a, expires_ns)));
@@ -75,28 +75,35 @@ static struct json *new_record(struct request *rq, const struct submission *s,
     return record;
 }
 
+static bool is_of_current_state(const struct submission *s, const struct history *h)
+{
+    const struct json *current = history_find(h, h->current);
+
+    return h->current == json_get_i64(s->summary, "state_version", -1) &&
+           (!s->file.facts ||
+            (s->file.prior.serial == json_get_i64(current, "serial", 0) &&
+             (!current || slice_eq(s->file.prior.lineage, json_get_str(current, "lineage")))));
+}
+
 static int add_plan(struct request *rq, const struct submission *s, struct slice blob)
 {
-    struct json *rules, *reasons;
+    struct json *rules = NULL;
     struct history h = {0};
     int r = history_load(rq, s->state, &h) ?: rules_find(rq, s->state, &rules);
 
-    if (r == 0)
-        r = plan_check_rules(rq, s->state, s->summary, &reasons);
     if (r != 0)
         return r;
-    if (h.current != json_get_i64(s->summary, "state_version", -1))
+    if (!is_of_current_state(s, &h))
         return req_fail(rq, 409, "the state has changed while the plan was made; plan again");
-    if (reasons->n && !rq->token->entity_id.n)
+    struct plan p = {.id = s->id, .record = new_record(rq, s, &h, rules)};
+    json_set_cstr(p.record, "blob", json_str(rq->arena, blob));
+    r = make_room(rq, s->state) ?: plan_judge(rq, &p, rules, s->summary, &s->file);
+    if (r < 0)
+        return r;
+    if (p.status == PLAN_HELD && !rq->token->entity_id.n)
         return req_fail(rq, 400,
                         "this plan needs approval by somebody else, but this token has no entity "
                         "that says whose it is; log in with an auth method and plan again");
-    struct plan p = {.id = s->id, .record = new_record(rq, s, &h, rules)};
-    json_set_cstr(p.record, "blob", json_str(rq->arena, blob));
-    json_set_cstr(p.record, "reasons", reasons);
-    r = make_room(rq, s->state) ?: plan_save(rq, &p, reasons->n ? PLAN_HELD : PLAN_PASSED);
-    if (r < 0)
-        return r;
     tf_record_respond(rq, p.record);
     return BLOB_KEEP;
 }
@@ -123,6 +130,7 @@ static int store_plan(struct request *rq)
     uint8_t *content = arena_alloc(rq->arena, text.n + base64_decoded_max(encoded.n));
     struct submission s = {req_str(rq, "name"), .hash = tf_record_sha256(rq, text),
                            .summary_bytes = text.n};
+    struct arena scratch;
     size_t n;
 
     if (!content || !s.hash.n)
@@ -139,15 +147,23 @@ static int store_plan(struct request *rq)
     s.bytes = text.n + n;
     s.id = arena_fmt(rq->arena, "%.*s/%.*s", SLICE_ARG(s.state), PLAN_ID_CHARS,
                      (const char *)s.hash.p);
-    return blob_store(rq, slice_of(content, s.bytes), decide_plan, &s);
+    arena_init(&scratch, PLAN_FILE_MEMORY_MAX);
+    plan_file_read(&scratch, slice_of(content + text.n, n), s.summary, &s.file);
+    const int r = blob_store(rq, slice_of(content, s.bytes), decide_plan, &s);
+    arena_reset_wipe(&scratch);
+    arena_deinit(&scratch);
+    return r;
 }
 
 static int submit_plan(struct request *rq)
 {
+    const char *refusal = NULL;
     struct slice name;
+    /* Even a small file may unpack to much. */
+    const int r = request_state_name(rq, &name) ?: place_long(rq) ?: history_check_room(rq, name, &refusal);
 
     rq->then = store_plan;
-    return request_state_name(rq, &name);
+    return refusal ? req_fail(rq, 507, "%s", refusal) : r;
 }
 
 static int load_named(struct request *rq, struct plan *ret)

@@ -78,6 +78,43 @@ int tf_record_all(struct request *rq, const char *dir, struct json **ret)
                                  : -ENOMEM;
 }
 
+int tf_record_enter_mount(struct request *rq, const struct mount *mount)
+{
+    const struct mounts *mounts;
+    const int r = mounts_get(&rq->root, &mounts);
+
+    if (r < 0)
+        return r;
+    const struct mount *now = mounts_by_accessor(mounts, mount->accessor);
+    if (!now || now->tainted)
+        return ERR_UNAVAILABLE;
+    rq->view = view_sub_slice(&rq->root, mount->storage);
+    return 0;
+}
+
+int tf_record_nearest(struct request *rq, const char *dir, struct slice name, struct json **ret)
+{
+    int r;
+
+    while ((r = tf_record_get(rq, dir, name, ret)) == -ENOENT) {
+        const uint8_t *slash = memrchr(name.p, '/', name.n);
+        if (!slash)
+            return 0;
+        name.n = (size_t)(slash - name.p);
+    }
+    return r;
+}
+
+int tf_record_list(struct request *rq, const char *dir)
+{
+    struct json *all, *keys = json_arr(rq->arena);
+    const int r = tf_record_all(rq, dir, &all);
+
+    json_each (record, all)
+        json_add(keys, json_str(rq->arena, record->key));
+    return r ?: out_keys(rq, keys);
+}
+
 struct json *tf_record_shown(struct request *rq, const struct json *record)
 {
     struct json *shown = json_clone(rq->arena, record);
@@ -85,6 +122,7 @@ struct json *tf_record_shown(struct request *rq, const struct json *record)
     if (shown) {
         json_remove(shown, SLICE_LIT("format"));
         json_remove(shown, SLICE_LIT("blob"));
+        json_remove(shown, SLICE_LIT("term"));
     }
     return shown;
 }

@@ -13,6 +13,13 @@ int tf_record_put(struct request *rq, const char *dir, struct slice name, struct
 int tf_record_delete(struct request *rq, const char *dir, struct slice name);
 /* Gives all records below DIR, at any depth, as an array. Each has its name as the key. */
 int tf_record_all(struct request *rq, const char *dir, struct json **ret);
+/* Gives the record of the longest path that is the name or a parent of it, or NULL. */
+int tf_record_nearest(struct request *rq, const char *dir, struct slice name, struct json **ret);
+/* Responds with the names of all records below DIR. */
+int tf_record_list(struct request *rq, const char *dir);
+/* Sets the view of an internal request. Returns ERR_UNAVAILABLE if the mount has been removed,
+ * because what is written then would stay in the storage for ever. */
+int tf_record_enter_mount(struct request *rq, const struct mount *mount);
 /* Responds with the members of the record that are not only for the engine. */
 void tf_record_respond(struct request *rq, const struct json *record);
 /* A copy with just those members. */

@@ -21,14 +21,8 @@ static const struct field rule_fields[] = {
 
 int rules_find(struct request *rq, struct slice name, struct json **ret)
 {
-    int r;
+    const int r = tf_record_nearest(rq, "rules", name, ret);
 
-    while ((r = tf_record_get(rq, "rules", name, ret)) == -ENOENT) {
-        const uint8_t *slash = memrchr(name.p, '/', name.n);
-        if (!slash)
-            return 0;
-        name.n = (size_t)(slash - name.p);
-    }
     if (r == 0 && !json_get_bool(*ret, "protected", true))
         *ret = NULL;
     return r;
@@ -99,12 +93,7 @@ static int delete_rules(struct request *rq)
 
 static int list_rules(struct request *rq)
 {
-    struct json *all, *keys = json_arr(rq->arena);
-    const int r = tf_record_all(rq, "rules", &all);
-
-    json_each (rules, all)
-        json_add(keys, json_str(rq->arena, rules->key));
-    return r ?: out_keys(rq, keys);
+    return tf_record_list(rq, "rules");
 }
 
 const struct route rules_routes[] = {

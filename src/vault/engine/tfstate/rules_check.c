@@ -170,6 +170,10 @@ struct json *rules_check(struct arena *a, const struct json *rules, const struct
 
     if (json_get_bool(rules, "hold_all", false))
         json_add(r.list, json_cstr(a, "every plan for this state needs approval"));
+    /* Such a plan has no drift, so what its refresh has not found leaves the state unseen. */
+    json_each (option, json_get(summary, "options"))
+        if (slice_eq_str(option->text, "-destroy") && json_get_bool(rules, "hold_deletes", true))
+            add_reason(&r, SLICE_LIT("the plan"), "was made with ", option->text);
     const size_t n = changes->n + check_drift(&r, rules, summary);
     if (max > 0 && n > (uint64_t)max)
         add_reason(&r, arena_fmt(a, "%zu", n), "resources change, and max_changes is ",

@@ -14,8 +14,9 @@
 bool rules_can_check(const struct json *summary);
 
 /* Returns the reasons to hold the plan as an array of strings, which is empty if the plan passes.
- * One last string counts the reasons beyond RULES_REASONS_MAX. The summary must be one that
- * rules_can_check accepts. The result is valid only if the arena has not failed. */
+ * One last string counts the reasons beyond RULES_REASONS_MAX. The summary must come from
+ * plan_file_read, or be one that rules_can_check accepts. The result is valid only if the arena has
+ * not failed. */
 struct json *rules_check(struct arena *a, const struct json *rules, const struct json *summary);
 
 #endif

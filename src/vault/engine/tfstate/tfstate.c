@@ -8,6 +8,7 @@
 #include "vault/engine/tfstate/record.h"
 #include "vault/engine/tfstate/rules.h"
 #include "vault/engine/tfstate/states.h"
+#include "vault/engine/tfstate/webhook.h"
 
 static int tidy(struct request *rq)
 {
@@ -53,8 +54,8 @@ int tfstate_count(struct request *rq, struct tfstate_counts *ret)
     return r;
 }
 
-static const struct route *const more[] = {lock_routes, plan_routes, rules_routes, history_routes,
-                                           NULL};
+static const struct route *const more[] = {lock_routes,    plan_routes,    rules_routes,
+                                           history_routes, webhook_routes, NULL};
 
 const struct engine tfstate_engine = {
     .type = "terraform-state",
