@@ -1,6 +1,7 @@
 /* Any output of `show -json` gives a summary or an error. Whatever is printed as a summary, made
- * here or stored by a stranger, has no control character but line ends. */
+ * here or stored by a stranger, has no control character but line ends and tabs. */
 #include "plan/print.h"
+#include "plan/rendering.h"
 #include "plan/summary.h"
 #include "plan/tofu_options.h"
 
@@ -17,11 +18,12 @@ static void print(struct arena *a, struct slice text)
     FILE *f = open_memstream(&printed, &n);
     assert(f);
     print_plan(f, a, summary);
+    print_origin(f, a, summary);
     print_summary(f, a, summary);
     print_caveats(f, a, summary);
     (void)fclose(f);
     for (size_t i = 0; i < n; i++)
-        assert(printed[i] == '\n' || (uint8_t)printed[i] >= ' ');
+        assert(printed[i] == '\n' || printed[i] == '\t' || (uint8_t)printed[i] >= ' ');
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -32,8 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena a;
 
     arena_init(&a, 64 << 20);
-    if (summary_read(&a, shown, &in, NULL) == 0 && summary_make(&a, &in, &summary, NULL) == 0)
+    if (summary_read(&a, shown, &in, NULL) == 0 && summary_make(&a, &in, &summary, NULL) == 0) {
         print(&a, summary);
+        (void)rendering_mask(&a, &in, shown);
+    }
     print(&a, shown);
     struct json *words = json_arr(&a);
     tofu_options_split(&a, shown, words);

@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "base/utf8.h"
 #include "crypto/digest.h"
+#include "base/process.h"
 #include "plan/diff.h"
 #include "plan/paths.h"
 #include "plan/print.h"
@@ -437,4 +438,30 @@ int inputs_compare(struct session *s, const struct summary_input *plan, struct j
             json_add(*ret, json_fmt(a, "%s is new", file->shown));
     }
     return arena_failed(a) ? err_set(&s->err, -ENOMEM, "compare the plan's files") : 0;
+}
+
+/* Returns the beginning of both outputs, or NULL after a failure. */
+static const char *ask_git(struct session *s, const char *const *argv)
+{
+    const struct process_conf conf = {.argv = argv, .output = PROCESS_CAPTURE_BOTH};
+    cleanup_buf struct buf out = {.max = PATH_MAX};
+    struct process_result result;
+    const int r =
+        process_run(&conf, &(struct process_limits){PROCESS_NO_TIMEOUT}, &out, &result, NULL);
+
+    return r < 0 || result.status ? NULL : text_of(s, slice_trim(buf_slice(&out), "\n"));
+}
+
+void inputs_note_commit(struct session *s, struct json *to)
+{
+    const char *commit =
+        ask_git(s, (const char *const[]){"git", "rev-parse", "--verify", "HEAD", NULL});
+
+    if (!commit || commit[strspn(commit, "0123456789abcdef")])
+        return;
+    const char *changes =
+        ask_git(s, (const char *const[]){"git", "--no-optional-locks", "status", "--porcelain",
+                                         "-unormal", ":/", ":!.terraform", NULL});
+    json_set_cstr(to, "commit", json_cstr(&s->arena, commit));
+    json_set_cstr(to, "dirty", json_bool(&s->arena, !changes || *changes));
 }

@@ -20,5 +20,7 @@ int inputs_record(struct session *s, const struct summary_input *plan);
  * arena. It is empty if they are as in plan->inputs, or if that is NULL. A stray file that is
  * missing gives only a warning on standard error. Returns as above. */
 int inputs_compare(struct session *s, const struct summary_input *plan, struct json **ret);
+/* Sets "commit" and "dirty" of the object, unless git is missing or knows no commit here. */
+void inputs_note_commit(struct session *s, struct json *to);
 
 #endif

@@ -19,6 +19,7 @@ static const struct opt options[] = {
     OPT_BOOL("all", struct options, all,
              .help = "also list the plans that can no longer be applied"),
     OPT_BOOL("json", struct options, json, .help = "print JSON"),
+    OPT_BOOL("markdown", struct options, markdown, .help = "print a comment for a pull request"),
     OPT_BOOL(
         "verify", struct options, verify,
         .help = "check the summary against the plan file; run it in the configuration's directory"),
@@ -63,7 +64,7 @@ static const struct command {
      "Show what a plan does",
      command_show,
      WORDS_OWN,
-     {"verify", "json", "state", "mount", "tofu"}},
+     {"verify", "json", "markdown", "state", "mount", "tofu"}},
     {"approve",
      "ID",
      "Show a plan and approve it; also 'stead approve'",

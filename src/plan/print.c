@@ -50,6 +50,10 @@ void print_plan(FILE *out, struct arena *a, const struct json *plan)
         fprintf(out, "Comment    %s\n", print_member(a, plan, "comment"));
     print_event(out, a, "Applied", json_get(plan, "applied_by"), print_member(a, plan, "applied"));
     fprintf(out, "Expires    %s\n", print_member(a, plan, "expires"));
+    json_each (option, json_get(plan, "options"))
+        fprintf(out, "Made with  %s\n", print_safe(a, option->text));
+    if (json_get(plan, "webhook"))
+        fprintf(out, "Webhook    %s\n", print_member(a, plan, "webhook"));
     json_each (reason, reasons)
         fprintf(out, "%-10s %s\n", reason == reasons->first ? "Held for" : "",
                 print_safe(a, reason->text));
@@ -126,9 +130,37 @@ void print_differences(FILE *out, struct arena *a, const struct json *difference
     print_list(out, a, "THE FILES HERE DIFFER from those of the plan", differences);
 }
 
+/* The bar keeps the requester's lines from passing for ours. */
+static void print_rendering(FILE *out, struct arena *a, struct slice text)
+{
+    (void)fputs(text.n ? "\nAs tofu shows it:\n"
+                       : "\nThis plan was stored without tofu's rendering.\n",
+                out);
+    while (text.n) {
+        const uint8_t *end = memchr(text.p, '\n', text.n);
+        const size_t n = end ? (size_t)(end - text.p) : text.n;
+        char *line = arena_dup(a, text.p, n);
+        if (!line)
+            return;
+        utf8_tame(line, n, false);
+        fprintf(out, "  |%s%s\n", n ? " " : "", line);
+        text = slice_skip(text, MIN(n + 1, text.n));
+    }
+}
+
+void print_origin(FILE *out, struct arena *a, const struct json *summary)
+{
+    const struct json *inputs = json_get(summary, "inputs");
+    const char *commit = print_member(a, inputs, "commit");
+
+    fprintf(out, "Commit     %s%s\n", *commit ? commit : "unknown",
+            json_get_bool(inputs, "dirty", false) ? ", with UNCOMMITTED changes" : "");
+    print_list(out, a, "Planned with", json_get(inputs, "options"));
+    print_rendering(out, a, json_get_str(inputs, "rendering"));
+}
+
 void print_summary(FILE *out, struct arena *a, const struct json *summary)
 {
-    print_list(out, a, "Planned with", json_get(json_get(summary, "inputs"), "options"));
     print_changes(out, a, "Changed outside the configuration", json_get(summary, "drift"));
     print_changes(out, a, "Resources", json_get(summary, "changes"));
     print_changes(out, a, "Outputs", json_get(summary, "outputs"));
@@ -185,6 +217,23 @@ void print_caveats(FILE *out, struct arena *a, const struct json *summary)
                 files->n);
     else
         (void)fputs("\n" PRINT_UNBOUND, out);
+}
+
+void print_fenced(FILE *out, struct slice text, size_t max)
+{
+    size_t n = 0, run = 0, ticks = 3;
+
+    /* One more byte may lengthen both fences, and there are three line ends. */
+    for (; n < text.n && n + 1 + 2 * (ticks + 1) + 3 <= max; n++) {
+        run = text.p[n] == '`' ? run + 1 : 0;
+        ticks = MAX(ticks, run + 1);
+    }
+    cleanup_free char *fence = xcalloc(ticks + 1, 1);
+    memset(fence, '`', ticks);
+    fprintf(out, "%s\n%.*s\n%s\n", fence, (int)utf8_prefix_len(text, n), (const char *)text.p,
+            fence);
+    if (n < text.n)
+        (void)fputs("\n**This comment is cut.** The link above has the rest.\n", out);
 }
 
 void print_json(FILE *out, struct arena *a, const struct json *value)

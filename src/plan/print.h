@@ -18,6 +18,8 @@ const char *print_safe(struct arena *a, struct slice text);
 const char *print_member(struct arena *a, const struct json *object, const char *key);
 /* The plan's record, as the server gives it. */
 void print_plan(FILE *out, struct arena *a, const struct json *plan);
+/* The summary's commit, options and rendering. */
+void print_origin(FILE *out, struct arena *a, const struct json *summary);
 void print_summary(FILE *out, struct arena *a, const struct json *summary);
 /* What the plan is bound to, and what print_summary could not show. */
 void print_caveats(FILE *out, struct arena *a, const struct json *summary);
@@ -25,6 +27,9 @@ void print_caveats(FILE *out, struct arena *a, const struct json *summary);
 void print_list(FILE *out, struct arena *a, const char *title, const struct json *list);
 /* The result of inputs_compare. */
 void print_differences(FILE *out, struct arena *a, const struct json *differences);
+/* The text as a code block of Markdown that it cannot end. The block has at most `max` bytes, and a
+ * sentence follows if it is cut. */
+void print_fenced(FILE *out, struct slice text, size_t max);
 void print_json(FILE *out, struct arena *a, const struct json *value);
 
 #endif

@@ -5,6 +5,8 @@
 #include "plan/print.h"
 #include "plan/tofu.h"
 
+#define COMMENT_MAX 65000 /* GitHub takes 65,536 characters, and a last sentence may follow. */
+
 enum { LIST_COLUMNS = 5 };
 
 static bool is_listed(const struct session *s, const struct json *plan)
@@ -80,30 +82,56 @@ static int read_named(struct session *s, int argc, char **argv, struct stored_pl
     return tofu_open(s, ret->state, NULL, &tofu) ?: tofu_verify(&tofu, ret);
 }
 
-static int print_all(struct session *s, const struct stored_plan *plan)
+static int print_all(FILE *out, struct session *s, const struct stored_plan *plan)
 {
-    print_plan(stdout, &s->arena, plan->record);
-    print_summary(stdout, &s->arena, plan->summary);
-    print_caveats(stdout, &s->arena, plan->summary);
-    print_differences(stdout, &s->arena, plan->differences);
+    print_plan(out, &s->arena, plan->record);
+    print_origin(out, &s->arena, plan->summary);
+    print_summary(out, &s->arena, plan->summary);
+    print_caveats(out, &s->arena, plan->summary);
+    print_differences(out, &s->arena, plan->differences);
     if (plan->differences && !plan->differences->n && json_get(plan->summary, "inputs"))
-        puts("None of them has other content here.");
-    puts(
-        s->options.verify
-            ? "\nThe plan file gives exactly this summary."
-            : "\nThis summary comes from the requester. --verify checks it against the plan file.");
+        (void)fputs("None of them has other content here.\n", out);
+    if (s->options.verify)
+        (void)fputs("\nThe plan file gives exactly this summary.\n", out);
+    else
+        fprintf(out, "\n%s comes from the requester. --verify checks it against the plan file.\n",
+                json_get_bool(plan->record, "confirmed", false)
+                    ? "vault has found the same resources and actions in the plan file.\nThe rest"
+                    : "vault has NOT CONFIRMED these changes.\nThis summary");
     if (arena_failed(&s->arena))
         return err_set(&s->err, -ENOMEM, "print the summary");
-    return fflush(stdout) == 0 ? 0 : err_set(&s->err, -errno, "print the summary");
+    return fflush(out) == 0 ? 0 : err_set(&s->err, -errno, "print the summary");
+}
+
+static int print_markdown(struct session *s, const struct stored_plan *plan)
+{
+    const char *heading =
+        session_text(s, "### Plan [`%s`](<%s>): %s\n\n", plan->id, session_plan_link(s, plan->id),
+                     print_member(&s->arena, plan->record, "status"));
+    cleanup_free char *text = NULL;
+    size_t n = 0;
+    FILE *memory = open_memstream(&text, &n);
+
+    if (!memory)
+        return err_set(&s->err, -errno, "print the summary");
+    const int r = print_all(memory, s, plan);
+    (void)fclose(memory);
+    if (r < 0)
+        return r;
+    (void)fputs(heading, stdout);
+    print_fenced(stdout, slice_trim(slice_of(text, n), "\n"), COMMENT_MAX - strlen(heading));
+    return 0;
 }
 
 int command_show(struct session *s, int argc, char **argv)
 {
     struct stored_plan plan = {0};
-    const int r = read_named(s, argc, argv, &plan);
 
+    if (s->options.json && s->options.markdown)
+        return err_say(&s->err, ERR_USAGE, "give either --json or --markdown");
+    const int r = read_named(s, argc, argv, &plan);
     if (r < 0 || !s->options.json)
-        return r ?: print_all(s, &plan);
+        return r ?: s->options.markdown ? print_markdown(s, &plan) : print_all(stdout, s, &plan);
     json_set_cstr(plan.record, "summary", plan.summary);
     json_set_cstr(plan.record, "differences", plan.differences);
     print_json(stdout, &s->arena, plan.record);
@@ -155,7 +183,7 @@ int command_approve(struct session *s, int argc, char **argv)
     if (strcmp(status, "held") != 0 && strcmp(status, "approved") != 0)
         return err_say(&s->err, ERR_NOT_TRUSTED,
                        "the plan is %s, and only a held one can be approved", status);
-    r = print_all(s, &plan) ?: confirm(s, &plan);
+    r = print_all(stdout, s, &plan) ?: confirm(s, &plan);
     json_set_cstr(body, "hash", json_cstr(&s->arena, plan.hash));
     return r ?: send_review(s, "approve", plan.id, body);
 }

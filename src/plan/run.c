@@ -3,6 +3,7 @@
 #include "plan/commands.h"
 #include "plan/inputs.h"
 #include "plan/print.h"
+#include "plan/renewal.h"
 #include "plan/tofu.h"
 #include "plan/tofu_options.h"
 
@@ -48,7 +49,8 @@ static void print_next_step(struct session *s, const struct json *plan)
     (void)putchar('\n');
     print_plan(stdout, &s->arena, plan);
     if (slice_eq_str(json_get_str(plan, "status"), "held"))
-        printf("\nSomebody else has to run:  stead approve %s%s", mount_option(s), id);
+        printf("\nSomebody else has to run:  stead approve %s%s\nor to approve it at:       %s",
+               mount_option(s), id, session_plan_link(s, id));
     printf("\nTo apply it, run:          stead plan apply %s%s\n", mount_option(s), id);
 }
 
@@ -68,6 +70,8 @@ static int summarize(struct tofu *t, int argc, char **argv, struct summary_input
         json_add(words, json_cstr(&s->arena, argv[i]));
     in->inputs = json_obj(&s->arena);
     json_set_cstr(in->inputs, "options", tofu_options_shown(&s->arena, &in->secrets, words));
+    json_set_cstr(in->inputs, "rendering", tofu_stored_rendering(&s->arena, in));
+    inputs_note_commit(s, in->inputs);
     return inputs_record(s, in) ?: summary_make(&s->arena, in, ret, &s->err);
 }
 
@@ -96,7 +100,7 @@ int command_plan(struct session *s, int argc, char **argv)
     int r = tofu_open(s, state, NULL, &tofu);
     /* If the state moves after this, the server refuses the plan. */
     r = r ?: session_ask(s, "GET", "versions", state, NULL, &versions);
-    r = r ?: tofu_prepare_directory(&tofu);
+    r = r ?: renewal_start(s) ?: tofu_prepare_directory(&tofu);
     if (r < 0)
         return r;
     const char *const last[] = {"-detailed-exitcode", session_text(s, "-out=%s", tofu.plan_path),
@@ -173,7 +177,7 @@ int command_apply(struct session *s, int argc, char **argv)
     if (r == 0 && s->options.state && strcmp(s->options.state, plan.state) != 0)
         r = err_say(&s->err, ERR_USAGE, "the plan is for the state %s, but %s is selected",
                     plan.state, s->options.state);
-    r = r ?: tofu_open(s, plan.state, strrchr(plan.id, '/') + 1, &tofu);
+    r = r ?: tofu_open(s, plan.state, strrchr(plan.id, '/') + 1, &tofu) ?: renewal_start(s);
     if (r < 0)
         return r;
     (void)fputs("Checking the plan file against its summary...\n", stderr);
@@ -211,8 +215,10 @@ int command_tofu(struct session *s, int argc, char **argv)
     const bool applies = strcmp(argv[at], "apply") == 0 || strcmp(argv[at], "destroy") == 0;
     if (applies && has_flag(argc, argv, "lock"))
         return refuse_lock_flag(s);
-    const int r = tofu_open(s, s->options.state, NULL, &tofu) ?: prepare_command(&tofu, argc, argv);
+    int r = tofu_open(s, s->options.state, NULL, &tofu) ?: prepare_command(&tofu, argc, argv);
     tofu_close(&tofu);
+    if (r == 0 && (applies || strcmp(argv[at], "plan") == 0 || strcmp(argv[at], "refresh") == 0))
+        r = renewal_start(s);
     /* tofu puts TF_CLI_ARGS directly after the command, and the last -lock counts. */
     cleanup_free const char **rest = xcalloc((size_t)argc + 1, sizeof *rest);
     size_t n = 0;

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/percent.h"
 #include "plan/summary.h"
 #include "vault-client/vault_env.h"
 
@@ -58,6 +59,16 @@ int session_ask(struct session *s, const char *method, const char *route, const 
                        "%s/ is not a mount of terraform-state; name another one with --mount",
                        s->options.mount);
     return r;
+}
+
+const char *session_plan_link(struct session *s, const char *id)
+{
+    cleanup_buf struct buf mount = {.max = SIZE_MAX};
+
+    percent_encode(&mount, slice_str(s->options.mount), "");
+    return session_text(s, "%.*s/ui/vault/secrets/%s/plans/%s",
+                        SLICE_ARG(slice_trim(slice_str(s->conf.address), "/")), buf_cstr(&mount),
+                        id);
 }
 
 int session_read_plan(struct session *s, const char *id, struct stored_plan *ret)

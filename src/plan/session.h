@@ -11,7 +11,7 @@
 struct options {
     char *state, *mount, *tofu;
     char *hash, *comment;
-    bool json, verify, yes, all, delete;
+    bool json, markdown, verify, yes, all, delete;
 };
 
 struct session {
@@ -38,6 +38,8 @@ const char *session_text(struct session *s, const char *fmt, ...) PRINTF_LIKE(2,
  * response, or NULL. Returns as vault_ask does. */
 int session_ask(struct session *s, const char *method, const char *route, const char *name,
                 const struct json *body, struct json **ret);
+/* The address of a plan in the web UI. */
+const char *session_plan_link(struct session *s, const char *id);
 
 struct stored_plan {
     const char *id, *state, *hash;

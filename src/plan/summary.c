@@ -37,6 +37,7 @@ static const char *action_of(struct arena *a, const struct json *resource,
         {"[\"create\",\"forget\"]", "replace"},
         {"[\"forget\"]", "forget"},
         {"[\"read\"]", "read"},
+        {"[\"open\"]", ""}, /* An ephemeral resource leaves nothing behind. */
     };
     const struct slice text = json_text(a, json_get(change, "actions"));
 

@@ -21,8 +21,9 @@ struct summary_input {
     struct slice file; /* The plan file. */
     struct json *json; /* summary_read sets this and the next. */
     struct secrets secrets;
-    struct json *inputs; /* The options and the files. NULL gives the text of release 0.3. */
-    bool whole;          /* No value is cut. Such a text is for reading, and is not stored. */
+    struct slice rendering; /* What `show` prints, masked but whole. */
+    struct json *inputs;    /* What is stored as given. NULL gives the text of release 0.3. */
+    bool whole;             /* No value is cut. Such a text is for reading, and is not stored. */
 };
 
 /* Parses what `show -json` has printed, possibly after warnings. `in` then points into `shown` and

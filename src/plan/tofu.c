@@ -8,11 +8,14 @@
 #include "base/file.h"
 #include "base/percent.h"
 #include "base/process.h"
+#include "base/utf8.h"
 #include "plan/inputs.h"
+#include "plan/rendering.h"
 
-#define PEM_MAX      (120u << 10)        /* Linux takes 128 KiB for one variable. */
-#define SETTINGS_MAX ((size_t)1 << 20)   /* The backend's settings have about 1 KiB. */
-#define SHOWN_MAX    ((size_t)512 << 20) /* The JSON of a plan holds the state up to four times. */
+#define PEM_MAX       (120u << 10)        /* Linux takes 128 KiB for one variable. */
+#define SETTINGS_MAX  ((size_t)1 << 20)   /* The backend's settings have about 1 KiB. */
+#define SHOWN_MAX     ((size_t)512 << 20) /* The JSON of a plan holds the state up to four times. */
+#define RENDERING_MAX ((size_t)4 << 20)   /* About 80,000 lines, which a browser still shows. */
 /* With pauses of 1, 2, 4, 8, 16, 30 and 30 s, a write outlasts an election or a restart. */
 #define RETRY_MAX "7"
 
@@ -282,11 +285,60 @@ int tofu_prepare_directory(struct tofu *t)
                                 "-migrate-state'");
 }
 
+static int show(struct tofu *t, const char *option, struct slice *ret)
+{
+    struct session *s = t->session;
+    cleanup_buf struct buf shown = {.max = SHOWN_MAX};
+    const int r = run(t, (const char *const[]){t->program, "show", option, t->plan_path, NULL},
+                      PROCESS_CAPTURE_STDOUT, &shown);
+
+    if (r > 0)
+        return err_say(
+            &s->err, ERR_CONFIG,
+            "'%s show' cannot read the plan; it needs the release and the providers that "
+            "have made it, which 'stead plan tofu init' installs",
+            t->program);
+    *ret = slice_of(shown.n ? arena_dup(&s->arena, shown.p, shown.n) : "", shown.n);
+    return r < 0 || ret->p ? r : err_set(&s->err, -ENOMEM, "read the plan");
+}
+
+static int render(struct tofu *t, struct slice json, struct summary_input *in)
+{
+    struct session *s = t->session;
+    struct slice text = SLICE_EMPTY;
+
+    if (strstr(
+            session_text(s, "%s %s", getenv("TF_CLI_ARGS") ?: "", getenv("TF_CLI_ARGS_show") ?: ""),
+            "-show-sensitive"))
+        return err_say(
+            &s->err, ERR_USAGE,
+            "-show-sensitive in TF_CLI_ARGS or TF_CLI_ARGS_show would show secrets to approvers");
+    const int r = show(t, "-no-color", &text);
+    if (r < 0)
+        return r;
+    /* Both outputs begin with the same warnings about this machine's settings. */
+    for (size_t i = 0; i < json.n && text.n && json.p[i] == text.p[0]; i++)
+        text = slice_skip(text, 1);
+    in->rendering = rendering_mask(&s->arena, in, text);
+    return in->rendering.p ? 0 : err_set(&s->err, -ENOMEM, "mask the plan's secrets");
+}
+
+struct json *tofu_stored_rendering(struct arena *a, const struct summary_input *in)
+{
+    /* The text is escaped twice on its way to vault. */
+    const size_t n =
+        utf8_prefix_len(in->rendering, MIN(RENDERING_MAX, (PLAN_FILE_MAX - in->file.n) / 4));
+
+    return json_fmt(a, "%.*s%s", (int)n, (const char *)in->rendering.p,
+                    n < in->rendering.n ? "\nTHE REST IS CUT. --verify in a checkout shows it."
+                                        : "");
+}
+
 int tofu_read_plan(struct tofu *t, struct summary_input *in)
 {
     struct session *s = t->session;
     cleanup_buf struct buf file = {.max = PLAN_FILE_MAX};
-    cleanup_buf struct buf shown = {.max = SHOWN_MAX};
+    struct slice json = SLICE_EMPTY;
     int r = lseek(t->plan_fd, 0, SEEK_SET) < 0 ? -errno : file_read_fd(t->plan_fd, &file);
 
     if (r == -ENOBUFS)
@@ -295,19 +347,7 @@ int tofu_read_plan(struct tofu *t, struct summary_input *in)
     in->file = slice_of(r == 0 && file.n ? arena_dup(&s->arena, file.p, file.n) : NULL, file.n);
     if (!in->file.p)
         return err_set(&s->err, r ?: -ENODATA, "read the plan file");
-    r = run(t, (const char *const[]){t->program, "show", "-json", t->plan_path, NULL},
-            PROCESS_CAPTURE_STDOUT, &shown);
-    if (r > 0)
-        return err_say(
-            &s->err, ERR_CONFIG,
-            "'%s show' cannot read the plan; it needs the release and the providers that "
-            "have made it, which 'stead plan tofu init' installs",
-            t->program);
-    if (r < 0)
-        return r;
-    const char *copy = shown.n ? arena_dup(&s->arena, shown.p, shown.n) : "";
-    return copy ? summary_read(&s->arena, slice_of(copy, shown.n), in, &s->err)
-                : err_set(&s->err, -ENOMEM, "read the plan");
+    return show(t, "-json", &json) ?: summary_read(&s->arena, json, in, &s->err) ?: render(t, json, in);
 }
 
 static int fetch_file(struct tofu *t, const struct stored_plan *plan)
@@ -340,7 +380,10 @@ int tofu_verify(struct tofu *t, struct stored_plan *plan)
     int r = prepare_directory(t, "go to a checkout of the plan's configuration");
 
     r = r ?: fetch_file(t, plan);
-    r = r ?: tofu_read_plan(t, &in) ?: summary_make(&s->arena, &in, &summary, &s->err);
+    r = r ?: tofu_read_plan(t, &in);
+    if (r == 0 && json_get(in.inputs, "rendering"))
+        json_set_cstr(in.inputs, "rendering", tofu_stored_rendering(&s->arena, &in));
+    r = r ?: summary_make(&s->arena, &in, &summary, &s->err);
     if (r == 0 && !slice_eq(summary, plan->summary_text))
         return err_say(
             &s->err, ERR_NOT_TRUSTED,
@@ -348,6 +391,7 @@ int tofu_verify(struct tofu *t, struct stored_plan *plan)
             "false, or it was made with other releases of %s or its providers",
             plan->id, t->program);
     in.whole = true;
+    json_set_cstr(in.inputs, "rendering", json_str(&s->arena, in.rendering));
     r = r ?: summary_make(&s->arena, &in, &summary, &s->err);
     r = r ?: json_parse(&s->arena, summary, &plan->summary, &s->err);
     return r ?: inputs_compare(s, &in, &plan->differences);

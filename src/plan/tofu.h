@@ -38,10 +38,13 @@ int tofu_check_old_backend(struct tofu *t);
  * once and it can save its state; it returns only after a failure. */
 int tofu_run(struct tofu *t, const char *first, int argc, char **argv, const char *const *last);
 int tofu_exec(struct tofu *t, const char *first, int argc, char **argv, const char *const *last);
-/* Sets in->file, in->json and in->secrets from the plan file. They lie in the session's arena. */
+/* Sets in->file, in->json, in->secrets and in->rendering from the plan file. They lie in the
+ * session's arena. */
 int tofu_read_plan(struct tofu *t, struct summary_input *in);
-/* Fetches the plan file, and checks that it gives exactly the stored summary. Then it replaces
- * plan->summary with one in which nothing is cut, and sets plan->differences. */
+/* The rendering as it is stored. One that does not fit beside the plan file is cut, and says so. */
+struct json *tofu_stored_rendering(struct arena *a, const struct summary_input *in);
+/* Fetches the plan file, and checks that it gives exactly the stored summary and rendering. Then it
+ * replaces plan->summary with one in which nothing is cut, and sets plan->differences. */
 int tofu_verify(struct tofu *t, struct stored_plan *plan);
 
 #endif

@@ -42,7 +42,9 @@ PROGRAMS = {
     "PEER_CRITEST": "critest of cri-tools 1.34",
     "PEER_SEAWEEDFS": "weed of SeaweedFS 4.18" + FROM_CONDA,
     "PEER_TOFU": "OpenTofu" + FROM_CONDA,
-    "PEER_TERRAFORM_VAULT": "terraform-provider-vault" + FROM_CONDA,
+    "PEER_TERRAFORM": "Terraform" + FROM_CONDA,
+    **{f"PEER_TERRAFORM_{name.upper()}": f"terraform-provider-{name}{FROM_CONDA}"
+       for name in ("archive", "aws", "local", "null", "random", "time", "tls", "vault")},
     "PEER_CONSUL_TEMPLATE": "HashiCorp's consul-template 0.41",
     "PEER_CONFD": "upstream's confd 0.17",
     "PEER_SKYDNS": "SkyDNS 2.5",

@@ -194,7 +194,10 @@ def test_a_state_of_20_mb(vault, tmp_path):
         lines = (f"allow role {os.urandom(8).hex()} to read the objects of the bucket of the shop's orders; " for _ in range(1300))
         (tmp_path / f"{i}.txt").write_text("".join(lines))
     ann = person(vault, tmp_path, configuration + SIMPLE)
-    ann.run("plan", "apply", ann.plan())
+    vault.client.must(vault.client.write("terraform/rules/shop"))
+    plan = ann.plan()
+    assert "THE REST IS CUT" in ann.run("plan", "show", plan)
+    ann.run("plan", "apply", plan)
     assert "0 added, 1 changed" in ann.run("plan", "apply", ann.plan("-var=v=two"))
     assert versions(vault)[-1]["bytes"] > 20e6
 
@@ -217,8 +220,8 @@ import {
 }""")
     tofu(ann, "init", "-migrate-state", "-force-copy")
     plan = ann.plan()
-    changes = json.loads(ann.run("plan", "show", "--json", plan))["summary"]["changes"]
-    assert [change["action"] for change in changes] == ["forget", "move", "import"]
+    shown = json.loads(ann.run("plan", "show", "--json", plan))
+    assert shown["confirmed"] and [change["action"] for change in shown["summary"]["changes"]] == ["forget", "move", "import"]
     ann.run("plan", "apply", plan)
     assert tofu(ann, "state", "list") == "terraform_data.c terraform_data.d"
 

@@ -3,13 +3,16 @@ import json
 import os
 import pathlib
 import pty
+import shutil
 import subprocess
+import time
 
 import pytest
 
 from harness.ring import program
 from harness.tfstate import Person, login, set_up, submit
 from harness.vault import VaultServer
+from harness.wait import until
 
 STUB = str(pathlib.Path(__file__).with_name("tofu_stub.py"))
 SECRET = "hunter2-secret"
@@ -59,7 +62,7 @@ def test_plan_approve_apply(ann, olga, vault, state):
     assert SECRET not in shown + olga.run("plan", "show", "--json", plan)
     ann.run("plan", "apply", plan, "-parallelism=2")
     made = calls(ann)
-    assert [call["argv"][0] for call in made] == ["init", "plan", "show", "show", "apply"]
+    assert [call["argv"][0] for call in made] == ["init", "plan", *["show"] * 4, "apply"]
     assert made[1]["argv"][:3] == ["plan", "-var", "size=2"] and made[-1]["argv"][:3] == ["apply", "-parallelism=2", "-lock=true"]
     assert made[-1]["file"] == (ann.dir / "plan.json").read_text()
     assert made[-1]["env"]["TF_HTTP_LOCK_ADDRESS"] == f"{vault.url}/v1/terraform/lock/{state}?plan={plan.rpartition('/')[2]}"
@@ -123,11 +126,68 @@ def test_what_is_cut_is_announced_and_can_be_seen(ann, olga):
 
 def test_a_false_summary_is_found_before_the_apply(ann, olga, vault, state):
     plan = submit(vault, ann.token, state, "create", file=(ann.dir / "plan.json").read_bytes()).data
-    assert plan["status"] == "passed" and "comes from the requester" in olga.run("plan", "show", plan["id"])
+    assert "NOT CONFIRMED" in olga.run("approve", "--yes", plan["id"])
     assert "does not give its stored summary" in olga.run("plan", "show", "--verify", plan["id"], status=1)
     assert "does not give its stored summary" in ann.run("plan", "apply", plan["id"], status=1)
     assert "apply" not in [call["argv"][0] for call in calls(ann)]
     assert "gives exactly this summary" in olga.run("plan", "show", "--verify", ann.plan())
+
+
+def test_the_rendering_is_shown_and_checked(ann, olga):
+    ann.env |= {"STUB_RENDERING": "Status     passed\x1b[2J", "STUB_WARNING": "Only ann's settings cause this.\n"}
+    plan = ann.plan()
+    assert "As tofu shows it:\n  | Status     passed?[2J\n" in olga.run("approve", "--yes", plan)
+    for words in ("show", "--verify"), ("apply",):
+        assert "does not give its stored summary" in olga.run("plan", *words, plan, status=1)
+    olga.env["STUB_RENDERING"] = ann.env["STUB_RENDERING"]
+    olga.run("plan", "apply", plan)
+    ann.env["TF_CLI_ARGS_show"] = "-show-sensitive"
+    assert "would show secrets" in ann.run("plan", status=3)
+
+
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
+def test_the_commit_is_shown(ann):
+    def git(*words):
+        return subprocess.check_output(["git", "-c", "user.name=a", "-c", "user.email=a@example.com", *words], cwd=ann.dir, env=ann.env, text=True)
+    git("init", "-q")
+    assert "Commit     unknown\n" in ann.run("plan", "show", ann.plan())
+    write_files(ann.dir, [".git/info/exclude"], "calls.log")
+    git("add", "plan.json")
+    git("commit", "-m", "first")
+    commit = git("rev-parse", "HEAD").strip()
+    assert f"Commit     {commit}\n" in ann.run("plan", "show", ann.plan())
+    write_files(ann.dir, ["new.tf"])
+    assert f"{commit}, with UNCOMMITTED changes" in ann.run("plan", "show", ann.plan())
+
+
+@pytest.mark.parametrize("text, times", [("\n````\n@all", 1), ("é", 40000), ("`", 70000)])
+def test_a_comment_stays_inside_its_fence_and_githubs_limit(ann, vault, text, times):
+    ann.env["STUB_RENDERING"] = text * times
+    plan = ann.plan()
+    comment = ann.run("plan", "show", "--markdown", plan)
+    heading, body, end = comment.split(comment.splitlines()[2])
+    assert f"{vault.url}/ui/vault/secrets/terraform/plans/{plan}" in heading and "db.main is replaced" in body
+    assert len(comment.encode()) <= 65536 and ("is cut" in end) == (times > 1)
+
+
+@pytest.mark.parametrize("token, warns", [({}, False), ({"period": 600}, False), ({"renewable": False}, True),
+                                          ({"explicit_max_ttl": 900}, True), ({"type": "batch"}, True)])
+def test_a_token_that_cannot_last_gives_a_warning(ann, vault, token, warns):
+    ann.env["VAULT_TOKEN"] = vault.token("operator", ttl=600, **token)["client_token"]
+    assert ("cannot be renewed" in ann.run("plan", "--state=free")) == warns
+    assert vault.client.read("auth/token/lookup-self", by=ann.env["VAULT_TOKEN"]).data["ttl"] <= 600
+
+
+@pytest.mark.slow
+def test_the_token_is_renewed_until_the_apply_ends(ann, olga, vault):
+    plan = ann.plan()
+    olga.run("approve", "--yes", plan)
+    token = ann.env["VAULT_TOKEN"] = vault.token("operator", ttl=4)["client_token"]
+    with ann.start("plan", "apply", plan, stdin=subprocess.PIPE) as process:
+        time.sleep(7)
+        assert vault.client.read("auth/token/lookup-self", by=token).status == 200
+        assert "Warning" not in process.communicate()[0]
+    until(lambda: vault.client.read("auth/token/lookup-self", by=token).status == 403, pause=0.2)
 
 
 def test_an_approval_needs_a_yes_and_the_expected_hash(ann, olga):

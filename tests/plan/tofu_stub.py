@@ -14,9 +14,11 @@ if command == "init":
 elif command == "plan":
     pathlib.Path(last.removeprefix("-out=")).write_bytes(pathlib.Path("plan.json").read_bytes())
 elif command == "show":
-    print(pathlib.Path(last).read_text())
+    print(os.environ.get("STUB_WARNING", ""), end="")
+    print(pathlib.Path(last).read_text() if "-json" in sys.argv else os.environ.get("STUB_RENDERING", "Plan: 1 to add."))
 elif command == "apply":
     call["file"] = pathlib.Path(last).read_text()
+    sys.stdin.read()
 with open("calls.log", "a") as calls:
     print(json.dumps(call), file=calls)
 sys.exit(status)

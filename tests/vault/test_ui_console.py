@@ -319,7 +319,7 @@ def test_plans_are_approved_by_somebody_else_or_rejected(vault, root, ui):
     assert texts(ui, "main button") == ["Reject"]
     ui.confirm("Reject").shows("The plan is rejected").enter(vault, "auth", olga).press("1 plan waiting").shows("rejected").check("plans").press(second)
     ui.shows("+ size_gb = 200", f"- note = ??{MARKUP}", "contain a secret: 1", "db.hook", "not bound").check("plan")
-    ui.enter(vault, f"secrets/terraform/plans/{second}", olga).shows(f"1 to add\n?{MARKUP}", "c0ffee, with uncommitted", "the same resources")
+    ui.visit(vault, f"secrets/terraform/plans/{second}").shows(f"1 to add\n?{MARKUP}", "c0ffee, with uncommitted", "the same resources")
     ui.type("Comment (optional)", "fine").press("Approve").shows("The plan is approved")
     plans = [root.read(f"terraform/plan/{plan}").data for plan in (first, second)]
     assert [(plan["status"], plan["comment"]) for plan in plans] == [("rejected", ""), ("approved", "fine")]

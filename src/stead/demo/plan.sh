@@ -157,6 +157,9 @@ title "An operator approves it with one command"
 person=operator
 must "the plan is approved" show stead approve --yes "$plan"
 [ $with = curl ] || check "the password is masked" answer_has "input.password = (sensitive)"
+[ $with = curl ] || check "the operator sees tofu's own rendering" answer_has "| Plan: 1 to add"
+[ $with = curl ] || check "vault has read the plan file itself" answer_has "vault has found the same resources"
+[ $with = tofu ] || check "vault does not vouch for a made-up plan" answer_has "vault cannot check the plan file"
 
 title "That plan is applied, once"
 person=developer
