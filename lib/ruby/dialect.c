@@ -6,6 +6,7 @@ struct translation {
     struct slice rest;
     struct buf *out;
     bool full;
+    uint64_t implicit; /* Each open group has a bit, which is set if no parenthesis ends it. */
     struct dialect_traits traits;
     struct err *e;
 };
@@ -195,11 +196,19 @@ static int translate_class(struct translation *t)
     return translate_compound_class(t, 1);
 }
 
-/* Ruby's flag m is PCRE2's s. */
-static void translate_group(struct translation *t)
+static void end_implicit_groups(struct translation *t)
+{
+    for (; t->implicit & 1; t->implicit >>= 1)
+        put(t, "(?x)\n)"); /* The pattern may end within a comment. */
+}
+
+/* Ruby's flag m is PCRE2's s. Flags such as (?i) open a group in Ruby, so a(?i)b|c needs the a. */
+static void translate_group(struct translation *t, bool first)
 {
     size_t end = span(t, 2, "imx-");
 
+    if (peek(t, 1) != '?' || peek(t, 2) != '#')
+        t->implicit <<= 1;
     if (peek(t, 1) != '?') {
         copy(t, 1);
     } else if (peek(t, 2) == '#') {
@@ -211,6 +220,11 @@ static void translate_group(struct translation *t)
 
             put(t, flag);
             skip(t, 1);
+        }
+        if (peek(t, 0) == ')' && !first) {
+            skip(t, 1);
+            put(t, ":");
+            t->implicit |= 1;
         }
     } else {
         t->traits.has_names |= is_one_of(peek(t, 2), "<'") && !is_one_of(peek(t, 3), "=!");
@@ -246,12 +260,16 @@ int dialect_translate(struct slice source, bool extended, struct buf *out,
     while (t.rest.n && r == 0) {
         int c = peek(&t, 0);
 
+        if (c == ')') {
+            end_implicit_groups(&t);
+            t.implicit >>= 1;
+        }
         if (c == '\\')
             translate_escape(&t, false);
         else if (c == '[')
             r = translate_class(&t);
         else if (c == '(')
-            translate_group(&t);
+            translate_group(&t, t.rest.n == source.n);
         else if (c == '{')
             r = translate_interval(&t);
         else if (c == '#' && extended)
@@ -259,6 +277,7 @@ int dialect_translate(struct slice source, bool extended, struct buf *out,
         else
             copy(&t, 1);
     }
+    end_implicit_groups(&t);
     *ret = t.traits;
     return r == 0 && t.full ? err_say(e, -ENOBUFS, "the regular expression is too long") : r;
 }

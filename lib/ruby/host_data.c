@@ -1,4 +1,4 @@
-/* JSON and YAML for Ruby, on the parsers of lib/wire, and two methods that replace those of mruby.
+/* JSON and YAML for Ruby, on the parsers of lib/wire, and some methods that replace those of mruby.
  */
 #include <float.h>
 #include <math.h>
@@ -207,11 +207,24 @@ static mrb_value float_to_s(mrb_state *mrb, mrb_value self)
     return mrb_str_cat_cstr(mrb, text, digits + mantissa);
 }
 
+/* mruby 3.1 compares two integers as floats, which cannot tell large neighbors apart. */
+static mrb_value integer_compare(mrb_state *mrb, mrb_value self)
+{
+    const mrb_value other = mrb_get_arg1(mrb);
+
+    if (!mrb_integer_p(self) || !mrb_integer_p(other))
+        return mrb_funcall_argv(mrb, self, HOST_SYMBOL(mrb, "__compare"), 1, &other);
+    return mrb_fixnum_value((mrb_integer(self) > mrb_integer(other)) -
+                            (mrb_integer(self) < mrb_integer(other)));
+}
+
 void host_data_define(mrb_state *mrb)
 {
     struct RClass *json = mrb_define_module(mrb, "JSON"), *yaml = mrb_define_module(mrb, "YAML");
 
     mrb_define_method(mrb, mrb->array_class, "include?", array_include, MRB_ARGS_REQ(1));
+    mrb_define_alias(mrb, mrb->integer_class, "__compare", "<=>");
+    mrb_define_method(mrb, mrb->integer_class, "<=>", integer_compare, MRB_ARGS_REQ(1));
     mrb_define_method(mrb, mrb->float_class, "to_s", float_to_s, MRB_ARGS_NONE());
     mrb_define_method(mrb, mrb->float_class, "inspect", float_to_s, MRB_ARGS_NONE());
     mrb_define_class_method(mrb, json, "__parse", ruby_json_parse, MRB_ARGS_REQ(1));

@@ -4,7 +4,10 @@
 #define PCRE2_CODE_UNIT_WIDTH 8
 #include <mruby/class.h>
 #include <mruby/data.h>
+#include <mruby/proc.h>
 #include <pcre2.h>
+
+#include <mruby/debug.h> /* It needs proc.h before it. */
 
 #include "ruby/dialect.h"
 
@@ -151,7 +154,42 @@ static mrb_value regexp_groups(mrb_state *mrb, mrb_value self)
     return groups;
 }
 
-/* Regexp.__publish(match, groups) sets $~, $& and $1 to $9, which Ruby code cannot assign. */
+static mrb_sym file_of(const struct RProc *p)
+{
+#ifdef MRB_PROC_ALIAS
+    while (p && MRB_PROC_ALIAS_P(p))
+        p = p->upper;
+#endif
+    const mrb_irep_debug_info *info =
+        p && !MRB_PROC_CFUNC_P(p) && p->body.irep ? p->body.irep->debug_info : NULL;
+
+    return info && info->flen ? info->files[0]->filename_sym : 0;
+}
+
+/* The methods in these files are written in C in Ruby, and so share the $~ of their caller. */
+static bool is_built_in(mrb_state *mrb, mrb_sym file)
+{
+    const char *name = file ? mrb_sym_name_len(mrb, file, NULL) : NULL;
+
+    return !name || slice_starts(slice_str(name), SLICE_LIT("lib/ruby/")) ||
+           strstr(name, "/mrblib/");
+}
+
+/* Regexp.__scope returns a number for the method or file whose $~ the caller means. */
+static mrb_value regexp_scope(mrb_state *mrb, mrb_value self)
+{
+    const mrb_callinfo *call = mrb->c->ci;
+    const struct RProc *p;
+
+    for (; is_built_in(mrb, file_of(call->proc)); call--)
+        if (call == mrb->c->cibase)
+            return mrb_fixnum_value(0);
+    for (p = call->proc; !MRB_PROC_SCOPE_P(p) && file_of(p->upper) == file_of(p);)
+        p = p->upper;
+    return mrb_int_value(mrb, (mrb_int)((uintptr_t)p->body.irep >> 4));
+}
+
+/* Regexp.__publish(match, groups) sets the globals $~, $& and $1 to $9, for stead's own code. */
 static mrb_value regexp_publish(mrb_state *mrb, mrb_value self)
 {
     static mrb_sym variables[10]; /* They are looked up once, as with HOST_SYMBOL. */
@@ -176,5 +214,6 @@ void host_regexp_define(mrb_state *mrb)
     mrb_define_method(mrb, regexp, "__compile", regexp_compile, MRB_ARGS_REQ(2));
     mrb_define_method(mrb, regexp, "__search", regexp_search, MRB_ARGS_REQ(2));
     mrb_define_method(mrb, regexp, "__groups", regexp_groups, MRB_ARGS_NONE());
+    mrb_define_class_method(mrb, regexp, "__scope", regexp_scope, MRB_ARGS_NONE());
     mrb_define_class_method(mrb, regexp, "__publish", regexp_publish, MRB_ARGS_REQ(2));
 }

@@ -10,6 +10,7 @@
 #include "check/fetch.h"
 #include "check/formats.h"
 #include "check/goss.h"
+#include "ruby/syntax.h"
 #include "check/unpack.h"
 #include "ruby/units.h"
 
@@ -37,7 +38,7 @@ static mrb_value stead_compile(mrb_state *mrb, mrb_value self)
     if (parser && parser->nerr)
         err_say(&e, -EINVAL, "%s:%d: %s", file, MAX(parser->error_buffer[0].lineno, 1),
                 parser->error_buffer[0].message);
-    else if (!parser || !(code = mrb_generate_code(mrb, parser)))
+    else if (!parser || syntax_mend(parser) < 0 || !(code = mrb_generate_code(mrb, parser)))
         err_say(&e, -EINVAL, "%s: mruby cannot compile this file", file);
     if (parser)
         mrb_parser_free(parser);
@@ -88,6 +89,20 @@ static mrb_value stead_unit(mrb_state *mrb, mrb_value self)
     return mrb_load_irep_cxt(mrb, ruby_units[index].bytecode, &context);
 }
 
+/* Returns the keywords that ruby/syntax.c has kept for a call with a receiver, or raises. */
+static mrb_value take_keywords(mrb_state *mrb, mrb_value name)
+{
+    const mrb_value kept = mrb_gv_get(mrb, HOST_SYMBOL(mrb, "$__keywords"));
+
+    if (!mrb_array_p(kept) || !mrb_obj_eq(mrb, mrb_ary_entry(kept, 0), name))
+        mrb_raisef(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, "Stead"), "ProfileError"),
+                   "'%v' is not defined, and method_missing cannot receive keywords alone: check "
+                   "the name, or put the keywords in braces",
+                   name);
+    mrb_gv_remove(mrb, HOST_SYMBOL(mrb, "$__keywords"));
+    return mrb_ary_entry(kept, 1);
+}
+
 /* If a missing method is called with keywords alone, mruby 3.1 to 3.3 overwrite them with the array
  * of the other arguments. A filter such as where(name: 'x') would then select everything. */
 static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
@@ -105,10 +120,7 @@ static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
                                       block);
     }
     if (call->n == ARGUMENTS_PACKED && call->nk == ARGUMENTS_PACKED && !mrb_hash_p(call->stack[2]))
-        mrb_raisef(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, "Stead"), "ProfileError"),
-                   "'%v' is not defined, and method_missing cannot receive keywords alone: check "
-                   "the name, or put the keywords in braces",
-                   mrb_ary_entry(call->stack[1], 0));
+        call->stack[2] = take_keywords(mrb, mrb_ary_entry(call->stack[1], 0));
     return mrb_exec_irep(mrb, self, mrb_proc_ptr(mrb_proc_cfunc_env_get(mrb, 0)));
 }
 

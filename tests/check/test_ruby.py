@@ -9,10 +9,11 @@ import pytest
 
 from harness.api import ROOT
 
-CASES = [line.rsplit(" #=> ", 1) for line in pathlib.Path(__file__).with_name("ruby_cases.txt").read_text().splitlines()[1:]]
-LIBRARIES = "base64 csv date digest forwardable ipaddr json ostruct pathname set shellwords uri yaml"
+CASES = [line.replace("⏎", "\n").rsplit(" #=> ", 1)
+         for line in pathlib.Path(__file__).with_name("ruby_cases.txt").read_text().splitlines()[1:]]
+LIBRARIES = "base64 csv date digest forwardable ipaddr json ostruct pathname set shellwords time uri yaml"
 PROGRAM = f"%w[{LIBRARIES}].each {{ |name| require name }}\nvalues = []\n" + "".join(
-    f"values << begin\n({code}).inspect\nrescue Exception => e\n\"raised #{{e.message}}\"\nend\n" for code, _ in CASES
+    f"values << lambda do\n({code}\n).inspect\nrescue Exception => e\n\"raised #{{e.class}}\"\nend.call\n" for code, _ in CASES
 ) + "File.open('values.json', 'w') { |file| file.write(JSON.generate(values)) }\n"
 
 
@@ -52,6 +53,12 @@ def test_bytes_that_are_not_utf8_still_match(check):
 @pytest.mark.parametrize("pattern, cause", [("a{2}+", "write (?:x{n})+"), ("[a[b]", "has no end"), ("(a", "missing closing")])
 def test_a_pattern_that_cannot_be_translated_is_refused(check, pattern, cause):
     [result] = check.results(f"describe('a') {{ it {{ should_not match Regexp.new('{pattern}') }} }}")
+    assert result["status"] == "failed" and cause in result["message"]
+
+
+@pytest.mark.parametrize("code, cause", [("$!", "only within 'rescue'"), ("defined?(super)", "not supported"), ("1e20.to_i", "too large")])
+def test_what_would_differ_from_ruby_is_refused(check, code, cause):
+    [result] = check.results(f"describe('a') {{ it {{ should_not eq({code}) }} }}")
     assert result["status"] == "failed" and cause in result["message"]
 
 

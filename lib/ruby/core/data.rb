@@ -13,6 +13,7 @@ module JSON
     alias dump generate
 
     def pretty_generate(value, indent = '')
+      raise ArgumentError, 'JSON.pretty_generate takes no options here' unless indent.is_a?(String)
       return generate(value) unless (value.is_a?(Hash) || value.is_a?(Array)) && !value.empty?
 
       inner = "#{indent}  "
@@ -45,6 +46,7 @@ module YAML
       options.last.is_a?(Hash) && options.last[:symbolize_names] ? JSON.__symbolize(value) : value
     end
     alias load safe_load
+    alias unsafe_load safe_load
 
     def load_file(path, *options)
       safe_load(Stead.read_file(path), *options)

@@ -6,6 +6,9 @@ class Date
 
   DAY = 86_400
   MONTHS = %w[jan feb mar apr may jun jul aug sep oct nov dec].freeze
+  DIRECTIVES = { 'Y' => '(?<Y>\d{4})', 'y' => '(?<y>\d\d)', 'm' => '(?<m>\d\d?)', 'bB' => "(?<b>#{MONTHS.join('|')})[a-z]*",
+                 'de' => ' ?(?<d>\d\d?)', 'H' => '(?<H>\d\d?)', 'M' => '(?<M>\d\d?)', 'S' => '(?<S>\d\d?)', 's' => '(?<s>\d+)',
+                 'aA' => '[a-z]+', 'zZ' => '(?<z>[-+:\w]+)' }.freeze
 
   class << self
     def today
@@ -24,6 +27,23 @@ class Date
       new(found[:year].to_i, MONTHS.index(found[:month].downcase) + 1, found[:day].to_i)
     end
     alias iso8601 parse
+
+    def strptime(text, format = '%F') = parse(__rearrange(text, format))
+
+    # Returns a text that has the given format in one that `parse` reads.
+    def __rearrange(text, format)
+      pattern = format.gsub('%F', '%Y-%m-%d').gsub('%T', '%H:%M:%S').__replace(/%-?(.)|(\s+)|./, false) do |part|
+        next part[2] ? '\s*' : Regexp.escape(part[0]) unless part[1]
+
+        DIRECTIVES.find { |letters, _| letters.include?(part[1]) }&.last or raise NotImplementedError, "strptime lacks #{part}"
+      end
+      found = /\A#{pattern}\s*\z/i.__match(text)&.named_captures or raise Error, 'invalid date'
+      return Time.at(found['s'].to_i).utc.iso8601 if found['s']
+
+      year = found['Y'] || (found['y'] ? 1969 + ((found['y'].to_i - 69) % 100) : today.year)
+      month = found['b'] ? MONTHS.index(found['b'].downcase) + 1 : found['m']
+      "#{year}-#{month || 1}-#{found['d'] || 1} #{%w[H M S].map { |key| found[key].to_s.rjust(2, '0') }.join(':')} #{found['z']}"
+    end
 
     def __at(seconds)
       new(1970, 1, 1).__shift(seconds)
@@ -47,6 +67,21 @@ class Date
 
   def -(other)
     other.is_a?(Date) ? Rational(@seconds - other.__seconds, DAY) : self + -other
+  end
+
+  def >>(other)
+    first, following = [-1, 0].map { |more| (month + other + more).divmod(12).then { |years, rest| Date.new(year + years, rest + 1) } }
+    self + ([first + (day - 1), following - 1].min - to_date).to_i
+  end
+
+  def <<(other) = self >> -other
+  def succ() = self + 1
+  def to_datetime() = DateTime.__at(@seconds)
+
+  { next: 1, prev: -1 }.each do |word, sign|
+    define_method("#{word}_day") { |count = 1| self + (sign * count) }
+    define_method("#{word}_month") { |count = 1| self >> (sign * count) }
+    define_method("#{word}_year") { |count = 1| self >> (sign * count * 12) }
   end
 
   def <=>(other)

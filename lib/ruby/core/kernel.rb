@@ -13,8 +13,8 @@ class Module
 end
 
 module Kernel
-  def public_send(name, *arguments, &block)
-    __send__(name, *arguments, &block)
+  def public_send(name, *arguments, **keywords, &block)
+    keywords.empty? ? __send__(name, *arguments, &block) : __send__(name, *arguments, **keywords, &block)
   end
 
   def warn(*messages)
@@ -179,7 +179,16 @@ end
 
 class Time
   def strftime(format)
-    Stead.strftime(format, to_i, utc?)
+    Stead.strftime(format.__replace(/%(?:%|L|\d?N|:z|Z)/, false) { |found| __directive(found[0]) }, to_i, utc?)
+  end
+
+  # The C library lacks these, and calls UTC "GMT".
+  def __directive(text)
+    case text[-1]
+    when 'L', 'N' then format('%06d000', usec)[0, text == '%L' ? 3 : text[1].to_i.nonzero? || 9]
+    when 'z' then strftime('%z').insert(-3, ':')
+    else text == '%Z' && utc? ? 'UTC' : text
+    end
   end
 
   def iso8601
@@ -192,6 +201,18 @@ class Time
 
   def to_time
     self
+  end
+
+  def to_datetime() = DateTime.__at(to_i)
+  def self.iso8601(text) = parse(text)
+  def self.strptime(text, format) = parse(Date.__rearrange(text, format))
+
+  # mruby would take the zone for microseconds.
+  def self.new(*parts)
+    return parts.empty? ? now : local(*parts) unless parts[6]
+
+    zone = parts.pop
+    utc(*parts) - (zone.is_a?(String) ? DateTime.__offset("0:00 #{zone}") : zone)
   end
 
   def self.parse(text)

@@ -9,6 +9,7 @@ class Regexp
   CACHE_MAX = 2000 # Patterns made from a target's data would otherwise pile up.
 
   @caches = {} # There is one for each set of flags.
+  @matches = {} # Each method has its own last match.
 
   class << self
     # mruby calls this each time that it evaluates a literal.
@@ -28,24 +29,20 @@ class Regexp
     alias quote escape
 
     def union(*patterns)
+      return patterns.flatten[0] if patterns.flatten.map(&:class) == [Regexp]
+
       parts = patterns.flatten.map { |pattern| pattern.is_a?(Regexp) ? pattern.to_s : escape(pattern) }
       new(parts.empty? ? '(?!)' : parts.join('|'))
     end
 
     def last_match(group = nil)
-      group && $~ ? $~[group] : $~
+      match = @matches[__scope]
+      group && match ? match[group] : match
     end
 
     def __remember(match)
+      @matches[__scope] = match
       __publish(match, match ? match.to_a : [])
-    end
-
-    # $~ is global here, so code that a profile calls would otherwise change the profile's $1.
-    def __keeping_last_match
-      match = $~
-      yield
-    ensure
-      __remember(match) unless match.equal?($~)
     end
   end
 
@@ -67,7 +64,7 @@ class Regexp
   end
 
   def match?(text, position = 0)
-    !text.nil? && !__search(__text(text), position).nil?
+    !text.nil? && !__search(__text(text), position < 0 ? position + text.size : position).nil?
   end
 
   def =~(other)

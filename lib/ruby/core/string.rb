@@ -14,9 +14,17 @@ class String
     end
   end
 
-  def lines(options = {})
-    options.fetch(:chomp, false) ? __plain_lines.map(&:chomp) : __plain_lines
+  def lines(separator = "\n", chomp: false, &block)
+    all = separator == "\n" ? __plain_lines : split(/(?<=#{separator.empty? ? '\n\n' : Regexp.escape(separator)})/)
+    all = all.map { |line| line.chomp(separator) } if chomp
+    block ? all.each(&block) && self : all
   end
+
+  def each_line(separator = "\n", chomp: false, &block)
+    block ? lines(separator, chomp: chomp, &block) : lines(separator, chomp: chomp).each
+  end
+
+  def oct() = to_i({ '0x' => 16, '0b' => 2 }.fetch(lstrip[0, 2].downcase, 8))
 
   def =~(other)
     raise TypeError, 'wrong argument type String (expected Regexp)' if other.is_a?(String)
@@ -111,13 +119,13 @@ class String
   end
 
   def sub(pattern, *replacement, &block)
-    return __plain_sub(pattern, *replacement, &block) if pattern.is_a?(String) && !replacement.first.is_a?(Hash)
+    return __plain_sub(pattern, *replacement) if pattern.is_a?(String) && replacement.first.is_a?(String)
 
     __substitute(pattern, true, replacement, &block)
   end
 
   def gsub(pattern, *replacement, &block)
-    return __plain_gsub(pattern, *replacement, &block) if pattern.is_a?(String) && !replacement.first.is_a?(Hash)
+    return __plain_gsub(pattern, *replacement) if pattern.is_a?(String) && replacement.first.is_a?(String)
 
     __substitute(pattern, false, replacement, &block)
   end
@@ -166,7 +174,8 @@ class String
   end
 
   def scrub(replacement = "\xef\xbf\xbd")
-    character = /([\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3})|[\x80-\xff]/n
+    character = /(?!\xe0[\x80-\x9f]|\xed[\xa0-\xbf]|\xf0[\x80-\x8f]|\xf4[\x90-\xbf])
+                 ([\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3})|[\x80-\xff]/nx
     __replace(character, false) { |found| found[1] || replacement }
   end
 
@@ -178,15 +187,22 @@ class String
     other = encodings.find { |name| name.is_a?(String) && !name.match?(/\A(utf-?8|binary|(us-)?ascii(-8bit)?)\z/i) }
     raise ArgumentError, "converting to or from #{other} is not supported" if other
 
-    dup
+    options = encodings.last.is_a?(Hash) ? encodings.pop : {}
+    return dup unless options[:invalid] || options[:undef]
+
+    mark = options[:replace] || (encodings.fetch(0, 'UTF').match?(/utf/i) ? "\xef\xbf\xbd" : '?')
+    encodings.all? { |name| name.match?(/utf/i) } ? scrub(mark) : __replace(/[\x80-\xff]/n, false) { mark }
   end
+
+  def encode!(*encodings) = replace(encode(*encodings))
+  def scrub!(*replacement) = replace(scrub(*replacement))
+  def +@() = frozen? ? dup : self
 
   def encoding
     Encoding::UTF_8
   end
 
   alias b dup
-  alias +@ dup
   alias -@ dup
 
   private

@@ -1,7 +1,7 @@
 # The Ruby of stead-check, in the order in which it is loaded.
 subdir('resource')
 subdir('goss')
-check_ruby_at_start = ruby_core + files(
+check_ruby_at_start = ruby_core + ruby_for_profiles + files(
   'core/units.rb', 'core/extensions.rb',
   'dsl/stead.rb', 'dsl/host.rb', 'dsl/files.rb', 'dsl/code.rb', 'dsl/resource.rb', 'dsl/matcher.rb', 'dsl/compare.rb',
   'dsl/matchers.rb', 'dsl/example.rb', 'dsl/check.rb', 'dsl/control.rb', 'dsl/control_file.rb', 'dsl/inputs.rb', 'dsl/selection.rb',

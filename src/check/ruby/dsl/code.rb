@@ -67,14 +67,6 @@ module Stead
         names.each { |name| Resources.register(name, unusable) }
       end
 
-      # This stands in for `defined?`.
-      def resolves
-        yield
-        'expression'
-      rescue NameError, ProfileError
-        nil
-      end
-
       def prepare_all
         @files.each_value(&:prepare).each_value(&:index_blocks)
       end
@@ -100,7 +92,7 @@ module Stead
       @text = Files.text(path)
       @first_lines = {}
       @blocks = {}
-      @compiled = compile(with_defined(with_escapes_kept(with_own_namespace(text))))
+      @compiled = compile(with_escapes_kept(with_own_namespace(text)))
     end
 
     def run(receiver, scope)
@@ -167,9 +159,9 @@ module Stead
 
     # mruby cannot parse `describe x.where { y.include? z } do`, unless the subject is in parentheses.
     def compile(source)
-      Stead.compile(source, path)
+      Syntax.compile(source, path)
     rescue ProfileError
-      Stead.compile(source.__replace(/^( *describe) +([^\s(].*\}) +do\b/, false) { |found| "#{found[1]}(#{found[2]}) do" }, path)
+      Syntax.compile(source.__replace(/^( *describe) +([^\s(].*\}) +do\b/, false) { |found| "#{found[1]}(#{found[2]}) do" }, path)
     end
 
     # Many libraries are copies of InSpec's resources. They must not reopen stead's classes, which differ in all but their names.
@@ -191,19 +183,6 @@ module Stead
         found[0].__replace(/\\(.)/m, false) do |escape|
           delimiters.include?(escape[1]) ? format('\x%02x', escape[1].ord) : escape[0]
         end
-      end
-    end
-
-    # In mruby `defined?` is no keyword, so its argument would be evaluated and raise.
-    def with_defined(source)
-      return source unless source.include?('defined?')
-
-      source.__replace(/(?<![\w.:])defined\?(?:\( *([\w:.@$?]+) *\)| +(@\w+|[A-Z][\w:]*(?= *(?:$|[&|?)]))))/, false) do |found|
-        name = found[1] || found[2]
-        next "(instance_variable_defined?(:#{name}) || nil)" if name.match?(/\A@\w+\z/)
-        next "(global_variables.include?(:#{name}) || nil)" if name.start_with?('$')
-
-        "(Stead::Code.resolves { #{name} })"
       end
     end
   end

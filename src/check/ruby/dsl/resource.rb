@@ -131,7 +131,7 @@ module Stead
 
       def declare(name)
         define_method(name) do |*arguments, **keywords, &block|
-          Regexp.__keeping_last_match { Stead.forward(Resources.find(name), :new, arguments, keywords, block) }
+          Stead.forward(Resources.find(name), :new, arguments, keywords, block)
         end
       end
 
