@@ -17,6 +17,7 @@ VALUES = [
     ("%w[file directory].map { |type| Object.new.extend(FindFiles).find_files(Dir.pwd + '/*.rb', type: type).size }", "[1, 0]"),
     ("%w[12 1a].map { |text| Object.new.extend(Converter).convert_to_i(text) }", "[12, '1a']"),
     ("inspec.local_transport?", "true"),
+    ("%w[00777 00000].map { |limit| file('test.rb').more_permissive_than?(limit) }", "[false, true]"),
     ("Class.new(Hashie::Mash) { disable_warnings }.new(a: 1).a", "1"),
     ("input('h', value: { 'a' => { b: 1 } }).then { |h| [h.a['b'], h.key?(:a), h.fetch(:a).size, h[:c], (h.c rescue 0)] }",
      "[1, true, 1, nil, 0]"),

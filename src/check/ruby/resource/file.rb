@@ -84,7 +84,7 @@ module Inspec::Resources
     end
 
     def more_permissive_than?(limit)
-      unless limit.is_a?(String) && limit.match?(/\A[0-7]{3,4}\z/)
+      unless limit.is_a?(String) && limit.match?(/\A0*[0-7]{3,4}\z/)
         raise ArgumentError, "the mode has to be a string of octal digits, such as '0644', not #{limit.inspect}"
       end
 
