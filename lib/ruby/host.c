@@ -28,6 +28,32 @@ static mrb_value stead_request(mrb_state *mrb, mrb_value self)
     return head;
 }
 
+static mrb_value copy_json(mrb_state *mrb, mrb_value value)
+{
+    if (!mrb_hash_p(value) && !mrb_array_p(value))
+        return mrb_string_p(value) ? mrb_str_dup(mrb, value) : value;
+    const mrb_value items = mrb_hash_p(value) ? mrb_hash_keys(mrb, value) : value;
+    const mrb_value copy = mrb_hash_p(value) ? mrb_hash_dup(mrb, value) : mrb_ary_new(mrb);
+    const mrb_value values = mrb_hash_p(value) ? mrb_hash_values(mrb, value) : value;
+    const int mark = mrb_gc_arena_save(mrb);
+
+    for (mrb_int i = 0; i < RARRAY_LEN(items); i++) {
+        const mrb_value item = copy_json(mrb, mrb_ary_entry(values, i));
+        if (mrb_array_p(value))
+            mrb_ary_push(mrb, copy, item);
+        else if (!mrb_immediate_p(item))
+            mrb_hash_set(mrb, copy, mrb_ary_entry(items, i), item);
+        mrb_gc_arena_restore(mrb, mark);
+    }
+    return copy;
+}
+
+/* Returns a deep copy of a response, which each use of a cached one needs. */
+static mrb_value stead_copy_response(mrb_state *mrb, mrb_value self)
+{
+    return copy_json(mrb, mrb_get_arg1(mrb));
+}
+
 static mrb_value stead_facts(mrb_state *mrb, mrb_value self)
 {
     const struct runner *runner = host_of(mrb)->runner;
@@ -43,6 +69,7 @@ static void target_define(mrb_state *mrb)
 
     mrb_define_const(mrb, stead, "VERSION", mrb_str_new_cstr(mrb, STEAD_VERSION));
     mrb_define_class_method(mrb, stead, "__request", stead_request, MRB_ARGS_REQ(2));
+    mrb_define_class_method(mrb, stead, "__copy_response", stead_copy_response, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, stead, "__facts", stead_facts, MRB_ARGS_NONE());
 }
 

@@ -10,13 +10,16 @@
 struct launch {
     const struct runner_conf *conf;
     struct runner_target target;
-    struct bootstrap bootstrap; /* For targets that fetch the runner with a shell. */
-    char *runner;               /* Its path, for the other targets. */
-    char *owned;                /* A word of the command that had to be allocated. */
+    struct bootstrap *bootstrap,
+        own_bootstrap; /* For targets that fetch the runner with a shell. */
+    char *runner;      /* Its path, for the other targets. */
+    char *owned;       /* A word of the command that had to be allocated. */
     const char **argv;
     size_t argc;
     struct process_conf process;
 };
+
+static struct bootstrap preloaded; /* It is empty without runner_preload. */
 
 static void add_words(struct launch *l, const char *const *words)
 {
@@ -74,7 +77,7 @@ static void command_docker(struct launch *l)
 {
     ADD(l, "docker", "exec", "-i", l->target.name);
     add_sudo(l);
-    ADD(l, "sh", "-c", (const char *)l->bootstrap.script.p);
+    ADD(l, "sh", "-c", (const char *)l->bootstrap->script.p);
 }
 
 static bool has_terminal(void)
@@ -100,7 +103,7 @@ static void command_ssh(struct launch *l)
         ADD(l, "-oBatchMode=yes");
     cleanup_free char *sudo = xasprintf("sudo %s -- ", sudo_option(l));
     l->owned = xasprintf("exec %ssh -c '%s'", uses_sudo(l) ? sudo : "",
-                         (const char *)l->bootstrap.script.p);
+                         (const char *)l->bootstrap->script.p);
     ADD(l, "--", l->target.name, l->owned);
     /* Only the foreground process group can prompt on the terminal. */
     l->process.own_group = batch;
@@ -120,9 +123,13 @@ static const struct kind {
 static int start(struct launch *l, uint64_t timeout_ns, struct channel *c, struct err *e)
 {
     const struct kind *kind = &kinds[l->target.kind];
-    int r = kind->needs_bootstrap ? bootstrap_init(&l->bootstrap, e)
-                                  : bootstrap_find_native(&l->runner, e);
+    int r = 0;
 
+    l->bootstrap = preloaded.script.n ? &preloaded : &l->own_bootstrap;
+    if (!kind->needs_bootstrap)
+        r = bootstrap_find_native(&l->runner, e);
+    else if (l->bootstrap != &preloaded)
+        r = bootstrap_init(&l->own_bootstrap, e);
     if (r < 0)
         return r;
     kind->command(l);
@@ -130,7 +137,21 @@ static int start(struct launch *l, uint64_t timeout_ns, struct channel *c, struc
     r = channel_open(c, kind->program, l->process, e);
     c->sudo_password = uses_sudo(l) ? l->conf->sudo_password : NULL;
     channel_set_timeout(c, timeout_ns);
-    return r == 0 && kind->needs_bootstrap ? bootstrap_serve(&l->bootstrap, c, e) : r;
+    return r == 0 && kind->needs_bootstrap ? bootstrap_serve(l->bootstrap, c, e) : r;
+}
+
+void runner_preload(const char *target)
+{
+    struct runner_target parsed;
+    struct bootstrap b;
+
+    if (preloaded.script.n || runner_target_parse(target, &parsed, NULL) < 0 ||
+        !kinds[parsed.kind].needs_bootstrap)
+        return;
+    if (bootstrap_init(&b, NULL) == 0)
+        preloaded = b;
+    else
+        bootstrap_deinit(&b);
 }
 
 int runner_launch(const struct runner_conf *conf, uint64_t timeout_ns, struct channel *c,
@@ -139,7 +160,7 @@ int runner_launch(const struct runner_conf *conf, uint64_t timeout_ns, struct ch
     struct launch l = {.conf = conf};
     const int r = runner_target_parse(conf->target, &l.target, e) ?: start(&l, timeout_ns, c, e);
 
-    bootstrap_deinit(&l.bootstrap);
+    bootstrap_deinit(&l.own_bootstrap);
     free(l.runner);
     free(l.owned);
     free(l.argv);

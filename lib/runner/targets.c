@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/process.h"
+#include "runner/launch.h"
 
 #define EXIT_WITH_MESSAGE 3 /* What the child has written is an error rather than a document. */
 #define READ_BYTES        65536
@@ -55,6 +56,7 @@ static int child_start(const struct targets_conf *conf, struct child *c, size_t 
         return -errno;
     cleanup_close int read_end = fds[0], write_end = fds[1];
 
+    runner_preload(conf->targets[index]);
     (void)fflush(NULL);
     pid = fork();
     if (pid < 0)

@@ -29,7 +29,7 @@ module Stead
       response = cached ? @responses[request + body] ||= __request(request, body) : __request(request, body)
       raise TargetError.new(response['message'].to_s, response['error'].to_s) if response.key?('error')
 
-      copy(response)
+      __copy_response(response)
     end
 
     def facts

@@ -4,9 +4,10 @@ module Stead
     # `options` belong to the mount, and `super_options` to its file system.
     Entry = Struct.new(:path, :options, :type, :device, :super_options, :id, :parent)
 
-    def self.all
-      Target.read_proc('/proc/self/mountinfo').to_s.split("\n").map do |line|
-        mount, filesystem = line.split(' - ', 2).map { |part| part.split(/ /) }
+    def self.parse(text)
+      text.split("\n").map do |line|
+        # A field may be empty, and split(' ') would skip it.
+        mount, filesystem = line.split(' - ', 2).map { |part| part.tr(' ', "\n").split("\n") }
         Target.unknown('/proc/self/mountinfo has a line that is cut short') unless mount&.at(4) && filesystem&.at(1)
         Entry.new(unescape(mount[4]), split_options(mount[5]), filesystem[0], unescape(filesystem[1]), split_options(filesystem[2]),
                   mount[0], mount[1])
@@ -16,8 +17,11 @@ module Stead
     # The last mount on a path hides the others.
     def self.on(path)
       real = Target.find('realpath', path: path)&.fetch('path')
-      entries = all
-      entries.select { |entry| entry.path == real && !hidden?(entry, entries) }
+      text = Target.read_proc('/proc/self/mountinfo').to_s
+      @parsed = [text, parse(text), {}] unless @parsed&.first == text
+      _, entries, by_path = @parsed
+      by_path[real] ||= entries.select { |entry| entry.path == real && !hidden?(entry, entries) }
+      by_path[real].map { |entry| Entry.new(*Stead.copy(entry.to_a)) }
     end
 
     # A later mount on a directory above hides a mount too. One on / does not, because a process keeps its root.
