@@ -172,7 +172,7 @@ def test_vendored_archives_are_verified_and_replaced(site, kind):
 def test_dependencies_of_dependencies_are_locked_and_fetched_once(site):
     site.depend(site.sources["url"], "middle")
     shutil.make_archive(site.dir / "www/middle", "zip", site.dir / "middle")
-    site.depend(f"url: '{site.url}/middle.zip'}}\n- {{name: again, {site.sources['url']}")
+    site.depend(f"url: '{site.url}/middle.zip'}}\n- {{name: git, {site.sources['url']}")
     assert site.check.run("exec", "p", *["-t", "local://"] * 4).returncode == 0
     assert site.server.paths == ["/middle.zip", "/d.tar.gz"]
     assert site.lock["depends"][0]["dependencies"][0]["resolved_source"] == {"url": f"{site.url}/d.tar.gz", "sha256": site.sha256}

@@ -6,7 +6,7 @@ module Stead
       attr_accessor :current
 
       def url?(path)
-        path.include?('://') || path.start_with?('git@')
+        path.include?('://') || path.match?(%r{\Agit@[^/]*:})
       end
 
       def label(path)
