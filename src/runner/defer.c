@@ -86,6 +86,8 @@ static int write_files(struct op_call *c, const struct defer_plan *plan, int64_t
     json_set_cstr(request, "version", json_i64(c->arena, FORMAT_VERSION));
     json_set_cstr(request, "label", json_str(c->arena, json_get_str(c->request, "label")));
     json_set_cstr(request, "deadline_ms", json_i64(c->arena, now_ms + delay_ms));
+    json_set_cstr(request, "deadline_cs", json_i64(c->arena, (int64_t)plan->deadline_cs));
+    json_set_cstr(request, "boot_id", json_cstr(c->arena, plan->boot_id));
     r = defer_write_script(plan, &text);
     r = r ?: file_write(AT_FDCWD, path_of(c, plan->dir, "fire", ""), buf_slice(&text), 0600);
     r = r
@@ -243,6 +245,20 @@ int op_fire(struct op_call *c)
     return r ?: err_say(c->err, -ENOENT, "there is no deferred command %s", id);
 }
 
+/* The clock may have been set since the command was stored. */
+static void correct_deadline(struct op_call *c, struct json *entry)
+{
+    const int64_t now_ms = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_MS);
+    struct defer_plan now = {.boot_id = ""};
+
+    if (set_deadline(c, 0, &now) == 0 &&
+        slice_eq_str(json_get_str(entry, "boot_id"), now.boot_id)) {
+        const int64_t left_cs = json_get_i64(entry, "deadline_cs", 0) - (int64_t)now.deadline_cs;
+
+        json_set_cstr(entry, "deadline_ms", json_i64(c->arena, now_ms + 10 * left_cs));
+    }
+}
+
 static int describe(struct op_call *c, const struct store *store, const char *id, struct json *list)
 {
     struct slice text = {0}, failure = {0};
@@ -255,6 +271,7 @@ static int describe(struct op_call *c, const struct store *store, const char *id
         return r;
     if (json_parse_object(c->arena, text, &entry, c->err) < 0)
         return err_wrap(c->err, -EIO, "%s/%s/request.json", store->dir, id);
+    correct_deadline(c, entry);
     json_set_cstr(entry, "id", op_copy(c->arena, slice_str(id)));
     json_set_cstr(entry, "persistent", json_bool(c->arena, store != stores));
     if (failure.p)
