@@ -204,21 +204,21 @@ static struct verdict probe_round(struct drill *d, const char *when, size_t need
                                   uint64_t *ret_met_ns)
 {
     const struct activities *probes = &d->experiment->probes;
-    const bool during = strcmp(when, "during") == 0;
+    const bool during = strcmp(when, "during") == 0, final = strcmp(when, "final") == 0;
     struct verdict verdict = {0};
     struct json *state, *records;
     struct err why = {0};
     struct arena kept;
-    bool news = !during;
+    bool news = !during && !final;
 
     arena_init(&kept, JOURNAL_BYTES_MAX);
     state = json_obj(&kept);
     records = json_arr(&kept);
     pthread_mutex_lock(&d->round_lock);
-    if (!during)
+    if (news)
         drill_say(d, "Steady state %s the method: %s", when, d->experiment->hypothesis_title);
     for (size_t i = 0; i < probes->n && !verdict.failed; i++) {
-        int r = run_probe(d, &kept, &probes->items[i], during, records, &why);
+        int r = run_probe(d, &kept, &probes->items[i], during || final, records, &why);
 
         if (r <= 0)
             verdict = (struct verdict){i + 1, r < 0};
@@ -232,7 +232,7 @@ static struct verdict probe_round(struct drill *d, const char *when, size_t need
     else if (during)
         news = journal_add_round(&d->journal, state, verdict.failed);
     else
-        journal_set(&d->journal, "steady_states", when, state);
+        journal_set(&d->journal, final ? "stead" : "steady_states", when, state);
     if (news && verdict.failed)
         drill_say(d, "  The probe '%s' is not met: %s", probes->items[verdict.failed - 1].name,
                   why.msg);
@@ -246,6 +246,30 @@ static struct verdict probe_round(struct drill *d, const char *when, size_t need
 struct verdict hypothesis_probe(struct drill *d, const char *when)
 {
     return probe_round(d, when, 0, &(uint64_t){0});
+}
+
+bool hypothesis_await(struct drill *d)
+{
+    const uint64_t end_ns = clock_mono_ns(&clock_system) + d->conf->recovery_ns;
+    size_t failed, told = 0;
+
+    drill_say(d, "Steady state at the end: %s", d->experiment->hypothesis_title);
+    while ((failed = hypothesis_probe(d, "final").failed)) {
+        const uint64_t now_ns = clock_mono_ns(&clock_system);
+        const char *name = d->experiment->probes.items[failed - 1].name;
+
+        if (now_ns >= end_ns) {
+            drill_say(d, "  The probe '%s' was not met within --recovery-timeout", name);
+            return false;
+        }
+        if (failed != told)
+            drill_say(d, "  Waiting for the probe '%s'", name);
+        told = failed;
+        if (!drill_wait(d, MIN(d->conf->frequency_ns, end_ns - now_ns), -1))
+            return false;
+    }
+    drill_say(d, "  The steady state is met");
+    return true;
 }
 
 /* A probe may hang for as long as a fault lasts, so being met is not enough: it has to be in time.

@@ -86,7 +86,9 @@ static int settle_flags(const struct invocation *in, const struct experiment *x,
     if (!opt_given(in->flags, "rollback-strategy"))
         conf->rollback_strategy = x->rollback_strategy;
     json_set_cstr(flag, "--hypothesis-frequency", json_cstr(in->arena, conf->frequency));
-    if (document_duration(flag, "--hypothesis-frequency", &conf->frequency_ns, e) < 0)
+    json_set_cstr(flag, "--recovery-timeout", json_cstr(in->arena, conf->recovery));
+    if (document_duration(flag, "--hypothesis-frequency", &conf->frequency_ns, e) < 0 ||
+        document_duration(flag, "--recovery-timeout", &conf->recovery_ns, e) < 0)
         return ERR_USAGE;
     conf->frequency_ns = MAX(conf->frequency_ns, FREQUENCY_MIN_NS);
     if (conf->fail_fast && conf->hypothesis_strategy < HYPOTHESIS_DURING)

@@ -6,19 +6,17 @@
 
 #include "base/opt.h"
 #include "drill/experiment/machines.h"
-
-/* Chaos Toolkit has only the first two. */
-enum { EXIT_PASSED = 0, EXIT_NOT_PASSED = 1, EXIT_USAGE = 3, EXIT_UNDO_FAILED = 4 };
+#include "drill/report/outcome.h"
 
 enum dry { DRY_NONE, DRY_PROBES, DRY_ACTIONS, DRY_ACTIVITIES, DRY_PAUSE };
 extern const char *const dry_names[];
 
 struct conf {
-    char *journal_path, *postmortem, *metrics, *tick, *frequency, *roster;
+    char *journal_path, *postmortem, *metrics, *tick, *frequency, *recovery, *roster;
     char **vars, **var_files, **ssh_options, **endpoints;
     int dry, hypothesis_strategy, rollback_strategy;
     bool fail_fast, no_lock, sudo, unlock;
-    uint64_t frequency_ns; /* Parsed from `frequency`. */
+    uint64_t frequency_ns, recovery_ns; /* Parsed from `frequency` and `recovery`. */
 };
 
 /* Reads the fleet's roster. Without one, *ret is empty. Returns 0 or a negative code. */

@@ -34,7 +34,7 @@ struct drill {
     struct fault *faults; /* Those that are still to be undone. */
     struct fault *ended;  /* Those whose undo has been tried. */
     bool undo_failed, units_down, deviated, step_failed;
-    atomic_bool action_failed;
+    atomic_bool action_failed, no_effect;
 };
 
 /* Prints a line with the time to the standard error, without secrets and control characters. */
@@ -60,8 +60,8 @@ PROVIDER(provider_fault);
 PROVIDER(provider_undo);
 PROVIDER(provider_recovery);
 
-/* Looks again at the units that were down after an undo, since a later step or a rollback may have
- * started them. Sets units_down, and frees the ended faults. */
+/* Compares the units once more, since a later step or a rollback may have started or stopped some.
+ * Sets units_down, and frees the ended faults. */
 void faults_finish(struct drill *d);
 
 /* Returns the file that a process or a profile would execute, or NULL with the line in e. */
@@ -82,6 +82,9 @@ struct verdict {
 };
 /* Probes once, for "before", "after" or "during". An interrupted round is not recorded. */
 struct verdict hypothesis_probe(struct drill *d, const char *when);
+/* Probes until the steady state is met, and returns whether it is. No round begins after
+ * --recovery-timeout. The journal keeps the last one. */
+bool hypothesis_await(struct drill *d);
 
 /* Runs the whole experiment, and returns the exit status. */
 int drill_run(struct drill *d);

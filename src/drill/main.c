@@ -33,6 +33,7 @@ static const struct opt run_flags[] = {
              .help = "When the steady state is probed: default (before and after the method), before-method-only, after-method-only, during-method-only or continuously"),
     OPT_STR("hypothesis-frequency", struct conf, frequency, .def = "1", .arg = "SECONDS", .help = "The pause between two rounds of continuous probing"),
     OPT_BOOL("fail-fast", struct conf, fail_fast, .help = "End the method at the first such round that fails"),
+    OPT_STR("recovery-timeout", struct conf, recovery, .def = "60", .arg = "SECONDS", .help = "How long to wait for the steady state after the undo and the rollbacks; 0 skips those probes"),
     OPT_STR("tick", struct conf, tick, .arg = "NAME", .help = "Tick each manual step at once, in this name"),
     OPT_BOOL("no-lock", struct conf, no_lock, .help = "Do not take the fleet's lock"),
     VARIABLE_FLAGS, MACHINE_FLAGS, OPT_END};

@@ -2,7 +2,7 @@
 drill_core_deps = [dep_json, dep_yaml, dep_template_regex, dep_runner]
 lib_drill_core = static_library('drill_core',
   'experiment/document.c', 'experiment/experiment.c', 'experiment/fault_types.c', 'experiment/jsonpath.c', 'experiment/machines.c',
-  'report/metrics.c', 'report/postmortem.c', 'experiment/redact.c',
+  'report/metrics.c', 'report/outcome.c', 'report/postmortem.c', 'experiment/redact.c',
   'experiment/settings.c', 'report/timing.c', 'experiment/tolerance.c', 'experiment/variables.c',
   include_directories: inc, dependencies: drill_core_deps)
 dep_drill_core = declare_dependency(link_with: lib_drill_core, dependencies: drill_core_deps)
@@ -14,7 +14,8 @@ drill_sources += custom_target(input: 'faults.sh', output: 'drill_faults_sh.c', 
 dep_drill = [dep_drill_core, dep_etcd_client, dep_http_client, dep_vault_client, dependency('threads')]
 subdir('drills')
 
-foreach name, dir : {'experiment': 'experiment', 'postmortem': 'report', 'redact': 'experiment', 'tolerance': 'experiment'}
+foreach name, dir : {'experiment': 'experiment', 'outcome': 'report', 'postmortem': 'report',
+  'redact': 'experiment', 'tolerance': 'experiment'}
   unit_tests += [['drill', 'drill_' + name, files(dir / 'test_' + name + '.c'), dep_drill_core]]
 endforeach
 fuzz_targets += [

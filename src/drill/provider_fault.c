@@ -19,12 +19,17 @@ struct fault {
     const struct activity *activity;
     struct machine machine;
     char id[sizeof REMOTE_ID_PREFIX + 16];
-    struct json *entry; /* In the journal. */
-    bool confirmed;     /* The target has said that it caused the fault. */
-    uint64_t end_ns;    /* The time of day at which the undo returned. */
+    struct json *entry;   /* In the journal. */
+    bool confirmed;       /* The target has said that it caused the fault. */
+    uint64_t end_ns;      /* The time of day at which the undo returned. */
+    uint64_t deadline_ns; /* The time of day from which the machine may undo it. */
     int undo_result;
     struct err undo_error;
-    char *units;     /* What units_before has printed, or NULL without systemd. It is owned. */
+    struct arena arena;       /* It holds the next two. */
+    const struct json *words; /* What the check has printed. */
+    const struct json *units; /* What units_before has printed, or NULL without systemd. */
+    bool to_observe; /* It was seen in effect, and is yet to be observed before its undo. */
+    bool reported;   /* Its undo is in the journal. */
     bool units_down; /* After the undo, some of them are down or could not be compared. */
 };
 
@@ -150,18 +155,47 @@ static struct fault *record_fault(struct drill *d, struct arena *a, const struct
     struct fault *f = xmalloc(sizeof *f);
     struct json *entry = json_obj(a);
 
-    *f = (struct fault){.next = d->faults, .activity = act, .machine = *m};
+    *f = (struct fault){.next = d->faults,
+                        .activity = act,
+                        .machine = *m,
+                        .deadline_ns = now_ns + act->duration_ns};
+    arena_init(&f->arena, ACTIVITY_ARENA_MAX);
     (void)snprintf(f->id, sizeof f->id, REMOTE_ID_PREFIX "%016llx", (unsigned long long)number);
     json_set_cstr(entry, "id", json_cstr(a, f->id));
     json_set_cstr(entry, "name", redacted(d, a, act->name));
     json_set_cstr(entry, "fault", json_cstr(a, act->fault->name));
     json_set_cstr(entry, "machine", redacted(d, a, m->name));
     json_set_cstr(entry, "start", journal_time(a, now_ns));
-    json_set_cstr(entry, "deadline", journal_time(a, now_ns + act->duration_ns));
+    json_set_cstr(entry, "deadline", journal_time(a, f->deadline_ns));
     json_set_cstr(entry, "state", json_cstr(a, "pending"));
     f->entry = journal_add(&d->journal, "stead.faults", entry);
     d->faults = f;
     return f;
+}
+
+/* Records under `moment` what the script sees, and returns 0 if the fault is in effect. Without a
+ * runner, it records the failure that e has. */
+static int observe(struct drill *d, struct runner *runner, struct fault *f, const char *moment,
+                   const char *script, struct err *e)
+{
+    struct arena *a = &f->arena;
+    struct json *changes = json_obj(a), *record = json_obj(a), *lines = NULL;
+    int r = runner ? remote_run_for(runner, a, script, f->id, f->words, &lines, e)
+                   : err_wrap(e, ERR_UNAVAILABLE, "the machine could not be asked");
+    const char *seen = document_text(a, lines ? lines->last : NULL);
+
+    if (r == 0 && !*seen)
+        r = err_say(e, ERR_MALFORMED, "the observation is empty");
+    if (r < 0 && clock_wall_ns(&clock_system) >= f->deadline_ns)
+        (void)err_wrap(e, r, "its 'duration' has run out");
+    if (r == 0)
+        drill_say(d, "  Seen on %s: %s", f->machine.name, seen);
+    json_set_cstr(record, "at", journal_time(a, clock_wall_ns(&clock_system)));
+    json_set_cstr(record, "in_effect", json_bool(a, r == 0));
+    json_set_cstr(record, "seen", redacted(d, a, r < 0 ? e->msg : seen));
+    json_set_cstr(changes, moment, record);
+    journal_update(&d->journal, f->entry, changes);
+    return r;
 }
 
 static int cause_fault(struct drill *d, struct arena *a, const struct activity *act,
@@ -184,8 +218,8 @@ static int cause_fault(struct drill *d, struct arena *a, const struct activity *
     if (getrandom(&number, sizeof number, 0) != sizeof number)
         return err_set(e, -errno, "get random bytes");
     f = record_fault(d, a, act, m, number);
-    if (units && units->first)
-        f->units = xstrdup(document_text(a, units->first));
+    f->words = json_clone(&f->arena, words);
+    f->units = units && units->first ? json_clone(&f->arena, units) : NULL;
     json_set_cstr(request, "id", json_cstr(a, f->id));
     json_set_cstr(request, "label", redacted(d, a, act->name));
     json_set_cstr(request, "delay_ms", json_i64(a, (int64_t)(act->duration_ns / NS_PER_MS)));
@@ -194,6 +228,9 @@ static int cause_fault(struct drill *d, struct arena *a, const struct activity *
     json_set_cstr(request, "first", remote_script(a, act->fault->cause, f->id, words));
     r = remote_call(runner, a, request, json_get_str(act->settings, "token"), &response, e);
     f->confirmed = r == 0;
+    if (r == 0 && (r = observe(d, runner, f, "after_injection", act->fault->observe, e)) < 0)
+        d->no_effect = true;
+    f->to_observe = r == 0;
     *ret = json_obj(a);
     json_set_cstr(*ret, "machine", json_cstr(a, m->name));
     json_set_cstr(*ret, "id", json_cstr(a, f->id));
@@ -230,12 +267,11 @@ static int compare_units(struct drill *d, struct arena *a, const struct fault *f
                          const char **ret_waiting, struct err *e)
 {
     cleanup_runner struct runner *runner = NULL;
-    struct json *arguments = json_arr(a), *lines = NULL;
+    struct json *lines = NULL;
     int r;
 
-    json_add(arguments, json_cstr(a, f->units));
     r = remote_open_with_retries(d->conf, &f->machine, &runner, e)
-            ?: remote_run(runner, a, "units_after", arguments, &lines, e);
+            ?: remote_run(runner, a, "units_after", f->units, &lines, e);
     if (r < 0)
         return err_wrap(e, r, "its units could not be listed");
     if (!lines || lines->n != 2)
@@ -253,13 +289,15 @@ static void report_undo(struct drill *d, struct arena *a, struct fault *f)
     const char *waiting = "";
     struct json *changes = json_obj(a);
     struct err e = {0};
+    const bool down = f->units && !has_undo_failed(f) && compare_units(d, a, f, &waiting, &e) < 0;
 
-    /* A fault that is reported for the second time keeps its end. */
+    if (f->reported && !down && !f->units_down)
+        return;
     if (f->units_down)
         json_set_cstr(changes, "error", json_null(a));
-    else
-        json_set_cstr(changes, "end", journal_time(a, f->end_ns));
-    f->units_down = f->units && !has_undo_failed(f) && compare_units(d, a, f, &waiting, &e) < 0;
+    json_set_cstr(changes, "end", journal_time(a, f->end_ns));
+    f->reported = true;
+    f->units_down = down;
     if (f->units_down) {
         state = "units-down";
         json_set_cstr(changes, "error", redacted(d, a, e.msg));
@@ -304,11 +342,40 @@ static size_t count_faults(const struct drill *d)
     return n;
 }
 
+/* A drill that was stopped cannot pass, so nothing delays its undo. */
+static void observe_before_undo(struct drill *d, struct fault *f, bool last_try)
+{
+    const struct fault_type *type = f->activity->fault;
+    cleanup_runner struct runner *runner = NULL;
+    struct err e = {0};
+
+    if (!f->to_observe || drill_is_interrupted(d) || d->status != DRILL_COMPLETED)
+        return;
+    if (last_try)
+        (void)remote_open_with_retries(d->conf, &f->machine, &runner, &e);
+    else if (remote_open(d->conf, &f->machine, &runner, &e) < 0)
+        return;
+    f->to_observe = false;
+    if (observe(d, runner, f, "before_undo", type->observe_last ?: type->observe, &e) == 0)
+        return;
+    drill_say(d, "  '%s' is not seen in effect on %s: %s", f->activity->name, f->machine.name,
+              e.msg);
+    if (!json_get_bool(f->activity->settings, "may_end", false))
+        d->no_effect = true;
+}
+
+static void observe_one(void *ctx, size_t i)
+{
+    observe_before_undo(ctx, fault_at(ctx, i), false);
+}
+
 static void undo_one(void *ctx, size_t i)
 {
     struct drill *d = ctx;
     struct fault *f = fault_at(d, i);
 
+    /* Another fault, which is now being undone, may have kept us from this machine. */
+    observe_before_undo(d, f, true);
     f->undo_result = remote_fire(d->conf, &f->machine, slice_str(f->id), &f->undo_error);
     f->end_ns = clock_wall_ns(&clock_system);
 }
@@ -332,6 +399,7 @@ int provider_undo(struct drill *d, UNUSED struct arena *a, const struct activity
 
     if (n && !act)
         drill_say(d, "Undoing the faults");
+    remote_in_parallel(n, observe_one, d);
     remote_in_parallel(n, undo_one, d);
     remote_in_parallel(n, report_one, d);
     while (d->faults) {
@@ -351,19 +419,13 @@ int provider_undo(struct drill *d, UNUSED struct arena *a, const struct activity
 
 void faults_finish(struct drill *d)
 {
-    struct arena a;
+    d->faults = take_ptr(&d->ended);
+    remote_in_parallel(count_faults(d), report_one, d);
+    while (d->faults) {
+        cleanup_free struct fault *f = d->faults;
 
-    arena_init(&a, ACTIVITY_ARENA_MAX);
-    while (d->ended) {
-        cleanup_free struct fault *f = d->ended;
-
-        d->ended = f->next;
-        if (f->units_down) {
-            drill_say(d, "Looking at the units of %s again", f->machine.name);
-            report_undo(d, &a, f);
-        }
+        d->faults = f->next;
         d->units_down |= f->units_down;
-        free(f->units);
+        arena_deinit(&f->arena);
     }
-    arena_deinit(&a);
 }

@@ -89,11 +89,17 @@ int remote_call(struct runner *r, struct arena *a, const struct json *request, s
 int remote_run(struct runner *r, struct arena *a, const char *script, const struct json *arguments,
                struct json **ret, struct err *e)
 {
+    return remote_run_for(r, a, script, "check", arguments, ret, e);
+}
+
+int remote_run_for(struct runner *r, struct arena *a, const char *script, const char *id,
+                   const struct json *arguments, struct json **ret, struct err *e)
+{
     struct json *request = remote_request(a, "run");
     struct runner_response response = {0};
     int result;
 
-    json_set_cstr(request, "argv", remote_script(a, script, "check", arguments));
+    json_set_cstr(request, "argv", remote_script(a, script, id, arguments));
     json_set_cstr(request, "timeout_ms", json_i64(a, SCRIPT_TIMEOUT_MS));
     *ret = json_arr(a);
     result = remote_call(r, a, request, SLICE_EMPTY, &response, e);

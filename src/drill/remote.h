@@ -38,6 +38,9 @@ int remote_call(struct runner *r, struct arena *a, const struct json *request, s
 /* Runs a script, and returns the lines of its standard output as an array. */
 int remote_run(struct runner *r, struct arena *a, const char *script, const struct json *arguments,
                struct json **ret, struct err *e);
+/* The same for a script of the fault with this id. */
+int remote_run_for(struct runner *r, struct arena *a, const char *script, const char *id,
+                   const struct json *arguments, struct json **ret, struct err *e);
 /* Fires a deferred command now, on a connection of its own. Returns 0, -ENOENT if it is not there,
  * or another negative code. */
 int remote_fire(const struct conf *conf, const struct machine *m, struct slice id, struct err *e);

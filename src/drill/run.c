@@ -1,5 +1,6 @@
 /*
- * The course of a run: the hypothesis, the method, the hypothesis again, the undo, the rollbacks.
+ * The course of a run: the hypothesis, the method, the hypothesis again, the undo, the rollbacks,
+ * and a last look at the hypothesis and the units.
  */
 #include <sys/eventfd.h>
 
@@ -72,7 +73,8 @@ static bool check_steady_state(struct drill *d, const char *when)
     return !verdict.failed || d->status == DRILL_INTERRUPTED;
 }
 
-static void play_rollbacks(struct drill *d)
+/* Returns whether any was played. */
+static bool play_rollbacks(struct drill *d)
 {
     const bool wanted[] = {[ROLLBACK_DEFAULT] =
                                d->status != DRILL_FAILED && d->status != DRILL_INTERRUPTED,
@@ -84,34 +86,37 @@ static void play_rollbacks(struct drill *d)
     if (!wanted[d->conf->rollback_strategy]) {
         if (d->experiment->rollbacks.n)
             drill_say(d, "The rollbacks are left out; --rollback-strategy=always would play them");
-        return;
+        return false;
     }
     /* Only a further signal stops the rollbacks. */
     (void)eventfd_read(d->signal_fd, &signals);
     (void)eventfd_read(d->halt_fd, &signals);
     activities_join(activities_start(d, &d->experiment->rollbacks, "rollbacks"));
     (void)drill_is_interrupted(d);
+    return d->experiment->rollbacks.n > 0;
 }
 
-static const char *outcome_of(const struct drill *d, bool healthy)
+static const struct outcome *outcome_of(const struct drill *d, bool healthy, bool recovered)
 {
-    if (d->undo_failed)
-        return "undo-failed";
-    if (!healthy)
-        return "unhealthy";
-    if (d->deviated)
-        return "deviated";
-    if (d->status != DRILL_COMPLETED)
-        return status_names[d->status];
-    /* Chaos Toolkit's journal does not call this a deviation, but no later round has the verdict.
-     */
-    if (!schedules[d->conf->hypothesis_strategy].after && d->journal.last_failed)
-        return "deviated";
-    if (d->step_failed)
-        return "step-failed";
-    if (d->action_failed)
-        return "action-failed";
-    return d->units_down ? "units-down" : "passed";
+    /* Chaos Toolkit's journal does not call this a deviation, but no round after the method has the
+     * verdict. */
+    const bool ended_badly = d->status == DRILL_COMPLETED && d->journal.last_failed &&
+                             !schedules[d->conf->hypothesis_strategy].after;
+
+    return outcome_decide((const bool[FINDINGS]){
+        [FOUND_UNDO_FAILED] = d->undo_failed,
+        [FOUND_UNHEALTHY] = !healthy,
+        [FOUND_DEVIATED] = d->deviated || ended_badly,
+        [FOUND_INTERRUPTED] = d->status == DRILL_INTERRUPTED,
+        [FOUND_NO_EFFECT] = d->no_effect,
+        [FOUND_ABORTED] = d->status == DRILL_ABORTED,
+        [FOUND_FAILED] = d->status == DRILL_FAILED,
+        [FOUND_STEP_FAILED] = d->step_failed,
+        [FOUND_ACTION_FAILED] = d->action_failed,
+        [FOUND_NOT_RECOVERED] = !recovered,
+        [FOUND_UNITS_DOWN] = d->units_down,
+        [FOUND_DRY_RUN] = d->conf->dry != DRY_NONE,
+    });
 }
 
 static void say_timing(struct drill *d)
@@ -124,9 +129,8 @@ static void say_timing(struct drill *d)
         drill_say(d, "Time to recover: %.1f s", t.recover_s);
 }
 
-static int finish(struct drill *d, const char *outcome)
+static int finish(struct drill *d, const struct outcome *outcome)
 {
-    const bool passed = strcmp(outcome, "passed") == 0;
     struct json *changes;
     struct arena a;
 
@@ -137,21 +141,19 @@ static int finish(struct drill *d, const char *outcome)
     json_set_cstr(changes, "end", journal_time(&a, clock_wall_ns(&clock_system)));
     json_set_cstr(changes, "duration",
                   journal_seconds(&a, clock_mono_ns(&clock_system) - d->journal.start_ns));
-    if (passed && d->conf->dry)
-        outcome = "dry-run";
-    journal_set(&d->journal, "stead", "outcome", json_cstr(&a, outcome));
+    journal_set(&d->journal, "stead", "outcome", json_cstr(&a, outcome->name));
     journal_update(&d->journal, d->journal.root, changes);
     arena_deinit(&a);
     say_timing(d);
-    drill_say(d, "%s", timing_describe_outcome(slice_str(outcome)));
-    return d->undo_failed ? EXIT_UNDO_FAILED : passed ? EXIT_PASSED : EXIT_NOT_PASSED;
+    drill_say(d, "%s", outcome->sentence);
+    return outcome->exit_status;
 }
 
 int drill_run(struct drill *d)
 {
     const int strategy = d->conf->hypothesis_strategy;
     const bool probes = d->experiment->probes.n > 0;
-    bool healthy = true;
+    bool healthy = true, recovered = true, restored;
 
     drill_say(d, "Experiment: %s", d->experiment->title);
     if (probes && schedules[strategy].before)
@@ -163,7 +165,11 @@ int drill_run(struct drill *d)
         d->deviated = true;
     (void)provider_undo(d, NULL, NULL, NULL, &(struct err){0});
     (void)drill_is_interrupted(d);
-    play_rollbacks(d);
+    /* Rollbacks need not bring back a steady state that was never seen before the method. */
+    restored = (play_rollbacks(d) && schedules[strategy].before) || d->ended;
+    if (restored && healthy && probes && d->conf->recovery_ns && !d->undo_failed &&
+        d->status != DRILL_INTERRUPTED)
+        recovered = hypothesis_await(d);
     faults_finish(d);
-    return finish(d, outcome_of(d, healthy));
+    return finish(d, outcome_of(d, healthy, recovered));
 }

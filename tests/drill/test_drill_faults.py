@@ -12,6 +12,7 @@ from harness.ring import needs, program
 from harness.wait import until
 
 pytestmark = needs("stead-drill")
+needs_nft = pytest.mark.skipif(not shutil.which("nft"), reason="nft is not installed")
 HERE = {"machines": ["local://"]}
 FILL = {"machine": "local://", "path": "/run"}
 DIE = shell("die", "kill -9 $PPID")
@@ -29,7 +30,8 @@ def box(tmp_path):
         if keeper.stdout.readline() != b"up\n":
             pytest.skip("this machine allows no namespaces")
         spaces = f"/proc/{keeper.pid}/ns"
-        enter = ["nsenter", f"--mount={spaces}/mnt", f"--net={spaces}/net", f"--pid={spaces}/pid_for_children", f"--wdns={tmp_path}"]
+        enter = ["nsenter", f"--mount={spaces}/mnt", f"--net={spaces}/net", f"--pid={spaces}/pid_for_children", f"--wdns={tmp_path}",
+                 "setpriv", "--bounding-set=-sys_time", "--inh-caps=-sys_time"]
         drill = Drill(tmp_path, *enter, program("stead-drill"))
         drill.sh = lambda script, stdin="": subprocess.run([*enter, "sh", "-c", script], input=stdin, capture_output=True, text=True, timeout=120)
         yield drill
@@ -83,12 +85,18 @@ def test_a_disk_is_freed_after_its_directory_was_moved(box):
     assert states(box) == ["undone"] and box.sh("find /run -type f").stdout == ""
 
 
-def test_an_undo_logs_in_again_when_sshd_drops_it(box):
-    box.sh("""mkdir bin; printf '%s\\n' '#!/bin/sh' 'rm drop 2>/dev/null && exit 255' 'for last; do :; done; exec sh -c "$last"' >bin/ssh
+def add_ssh(box):
+    """Returns a PATH whose ssh runs the command in the box. It drops one login for each file in the directory `drop`."""
+    box.sh("""mkdir bin drop; printf '%s\\n' '#!/bin/sh' 'for f in drop/*; do rm $f 2>/dev/null && exit 255; done' \
+            'for last; do :; done; exec sh -c "$last"' >bin/ssh
         chmod +x bin/ssh; mount -t tmpfs none /var/cache""")
-    method = fault("fill-disk", machine="ssh://box", path="/run", size="1M"), shell("spoil", "touch drop")
-    box.run(experiment(*method, machines=["ssh://box"]), PATH=f"{box.dir}/bin:{box.env['PATH']}")
-    assert states(box) == ["undone"] and not box.has("drop")
+    return f"{box.dir}/bin:{box.env['PATH']}"
+
+
+def test_an_undo_logs_in_again_when_sshd_drops_it(box):
+    method = fault("fill-disk", machine="ssh://box", path="/run", size="1M"), shell("spoil", "touch drop/1 drop/2")
+    box.run(experiment(*method, machines=["ssh://box"]), PATH=add_ssh(box))
+    assert states(box) == ["undone"] and not box.has("drop/2")
 
 
 def test_a_signal_undoes_the_faults_at_once(box):
@@ -116,7 +124,7 @@ def test_a_dry_run_causes_no_fault(box):
     assert states(box) == []
 
 
-@pytest.mark.skipif(not shutil.which("nft"), reason="nft is not installed")
+@needs_nft
 def test_a_cut_link_spares_other_peers_and_other_rules(box):
     box.sh("ip link add one up type veth peer name two; ip link set two up; ip address add 10.9.0.1/24 dev one; nft add table inet mine")
 
@@ -126,7 +134,71 @@ def test_a_cut_link_spares_other_peers_and_other_rules(box):
                        step("undo"), send("restored", "10.9.0.2"), **HERE))
     assert [run["output"]["status"] for run in box.journal["run"] if run["activity"]["provider"]["type"] == "process"] == [1, 0, 0]
     assert box.sh("nft list tables").stdout == "table inet mine\n"
-    assert "nothing would be cut" in box.run(experiment(fault("cut-link", machine="local://", peers=["10.9.0.1"]), **HERE), status=1)
+    assert "no packet would be selected" in box.run(experiment(fault("cut-link", machine="local://", peers=["10.9.0.1"]), **HERE), status=1)
+
+
+def add_link(box):
+    box.sh("ip link add one up type veth peer name two; ip link set two up; ip address add 10.9.0.1/24 dev one; ip address add fd09::1/64 dev one nodad")
+
+
+@needs_nft
+@pytest.mark.parametrize("one, script, reason", [
+    (fault("fill-disk", **FILL), "rm /run/.stead_drill_*", "the file that filled the disk is gone"),
+    (fault("fill-disk", **FILL), "mount -o remount,size=8m /run", "the disk is not full"),
+    pytest.param(fault("fill-disk", 3, **FILL), "while [ -e /run/.stead_drill_* ]; do sleep 0.1; done", "'duration' has run out", marks=pytest.mark.slow),
+    (fault("cut-link", machine="local://", peers="10.9.0.2"), "true", "no packet was dropped"),
+    (fault("loss", machine="local://", percent=50), "nft flush ruleset", "its nftables table is gone"),
+    (fault("cut-link", machine="local://"), "nft flush $(nft list tables)", "rules have been flushed")])
+def test_a_fault_that_is_not_in_effect_before_its_undo_fails_the_drill(box, one, script, reason):
+    said = box.run(experiment(one, shell("spoil", script), **HERE), "--postmortem=draft.md", "--metrics=m.prom", status=1)
+    assert box.journal["stead"]["outcome"] == "no-effect" and 'passed{drill="a trial"} 0' in box.read("m.prom")
+    assert all(reason in text for text in (said, box.read("draft.md"), box.read("journal.json")))
+    assert box.sh("nft list tables; find /run -name '.stead_drill_*'").stdout == ""
+
+
+def test_a_fault_that_may_end_has_to_be_seen_only_once(box):
+    box.run(experiment(fault("fill-disk", may_end=True, **FILL), shell("mend", "rm /run/.stead_drill_*"), **HERE))
+    [entry] = box.journal["stead"]["faults"]
+    assert (entry["after_injection"]["in_effect"], entry["before_undo"]["in_effect"]) == (True, False)
+
+
+def test_the_steady_state_has_to_be_met_after_the_undo(box):
+    content = experiment(fault("fill-disk", **FILL), shell("harm", "touch broken"), probes=[probe("test ! -e broken")], **HERE)
+    box.run(content, "--hypothesis-strategy=before-method-only", "--recovery-timeout=0.1", status=1)
+    assert box.journal["stead"]["outcome"] == "not-recovered"
+
+
+@needs_nft
+def test_loss_drops_its_share_of_the_selected_packets(box):
+    add_link(box)
+    sends = [shell("send", f"bash -c 'for i in $(seq 400); do echo >/dev/udp/{to}; done' 2>&1 | grep -c 'not permitted'", "probe")
+             for to in ("10.9.0.2/9", "fd09::2/7", "10.9.0.2/10", "10.9.0.3/9")]
+    said = box.run(experiment(fault("loss", machine="local://", percent=25, peers="10.9.0.2, fd09::2", ports=[7, 9]), *sends, **HERE))
+    lost = [int(run["output"]["stdout"]) for run in box.journal["run"][1:]]
+    assert all(45 < n < 160 for n in lost[:2]) and lost[2:] == [0, 0] and f"packets dropped: {sum(lost)}\n" in said
+    assert "packets dropped: 400\n" in box.run(experiment(fault("loss", machine="local://", percent=100, ports=9), sends[0], **HERE))
+
+
+@needs_nft
+def test_a_delay_is_refused_before_any_change(box):
+    def refusal(**more):
+        said = box.run(experiment(fault("delay", machine="local://", delay="50ms", **more), **HERE), status=1)
+        assert states(box) == []
+        return said
+    add_link(box)
+    assert "no route to 10.8.0.1" in refusal(peers="10.8.0.1")
+    if box.sh("tc qdisc add dev two root netem").returncode:
+        assert "needs the kernel modules sch_prio and sch_netem" in refusal()
+    box.sh("tc qdisc add dev one root handle 5: pfifo")
+    assert "one has the qdisc pfifo 5," in refusal() and "one has the qdisc pfifo 5," in refusal(peers="fd09::2")
+
+
+def test_the_clock_of_a_container_or_the_controller_is_not_set(box):
+    box.write("#!/bin/sh\ntouch /run/called\n", "date")
+    assert box.sh("chmod +x date && mount --bind date /usr/bin/date").returncode == 0
+    said = box.run(experiment(fault("clock", machine="ssh://box", offset="5s"), machines="ssh://box"), status=1, PATH=add_ssh(box))
+    assert "shares its host's clock" in said and states(box) == [] and box.sh("test -e /run/called").returncode
+    assert "from another machine" in box.call("validate", box.write(experiment(fault("clock", machine="local://", offset=5), **HERE)), status=1)
 
 
 def test_a_disk_that_was_filled_only_in_part_aborts_the_drill(box):

@@ -45,6 +45,19 @@ def test_a_drill_whose_action_fails_has_not_passed(drill, url):
     drill.run(experiment(fails | {"tolerance": 3}, {"ref": "act"}, shell("look", "false", "probe"), shell("odd", "true", tolerance=True)))
 
 
+def test_the_steady_state_has_to_be_met_after_the_rollbacks(drill):
+    spoils = experiment(probes=[probe("test ! -e broken")], rollbacks=[shell("spoil", "touch broken")])
+    drill.run(spoils, "--recovery-timeout=0.1", "--metrics=m.prom", "--postmortem=draft.md", status=1)
+    assert (drill.journal["status"], drill.journal["deviated"], drill.journal["stead"]["outcome"]) == ("completed", False, "not-recovered")
+    assert 'passed{drill="a trial"} 0' in drill.read("m.prom") and "at the end: **not met** at it holds" in drill.read("draft.md")
+    for flag in "--recovery-timeout=0", "--hypothesis-strategy=after-method-only":
+        (drill.dir / "broken").unlink()
+        drill.run(spoils, flag)
+        assert "final" not in drill.journal["stead"]
+    heals = experiment(probes=[probe("! rm once")], rollbacks=[shell("spoil", "touch once")])
+    assert "Waiting for the probe" in drill.run(heals, "--hypothesis-frequency=0.02") and drill.journal["stead"]["final"]["steady_state_met"]
+
+
 def test_a_dry_run_has_not_passed(drill):
     for kind in "probes", "actions", "activities", "pause":
         said = drill.run(experiment(shell("act", "true")), f"--dry={kind}", "--postmortem=draft.md")

@@ -91,7 +91,9 @@ def test_the_timer_of_an_undo_survives_sigterm(world):
     show = "systemctl show --value 'stead-deferred-*' -p"
     restarted = f"""[ "$({show} NRestarts) $({show} SubState)" = "1 running" ]"""
     run(world, fault("cut-link", machine="b", peers=["10.9.0.1"]), on_b(f"{show} IgnoreOnIsolate; systemctl kill 'stead-deferred-*'"),
-        on_b(f"for i in $(seq 300); do {restarted} && echo restarted && break; sleep 0.1; done"), on_b("nft list tables | grep -c stead_drill"))
+        on_b(f"for i in $(seq 300); do {restarted} && echo restarted && break; sleep 0.1; done"), on_b("nft list tables | grep -c stead_drill"),
+        status=1)
+    assert journal(world)["stead"]["faults"][0]["before_undo"]["seen"] == "no packet was dropped"
     assert seen(world) == ["yes", "restarted", "1"] and is_clean(world.b)
 
 
@@ -132,9 +134,21 @@ def test_a_stopped_service_is_not_started_by_its_socket(world):
     start_units(world, lazy="")
     world.b.sh("systemctl stop lazy; systemctl start lazy.socket lazy")
     stop, look = fault("stop", machine="b", service="lazy"), on_b("(</dev/tcp/127.0.0.1/7777); systemctl is-active lazy.socket lazy")
-    run(world, stop, look, step("undo"), look, stop, on_b("systemctl start lazy"), step("undo"), look)
+    said = run(world, stop, look, step("undo"), look, stop, on_b("systemctl start lazy"), step("undo"), look, status=1)
+    assert said.count("not seen in effect on b: lazy.service is active") == 1
     assert seen(world) == ["inactive\ninactive", "active\nactive", "", "active\nactive"]
     world.b.sh("systemctl stop lazy.socket lazy")
+
+
+def test_a_fault_that_something_else_has_ended_fails_the_drill(world):
+    start_units(world, db="")
+    said = run(world, fault("freeze", machine="b", service="db"), on_b("systemctl kill -s CONT db"), status=1)
+    assert "of db.service runs or has ended" in said and journal(world)["stead"]["outcome"] == "no-effect"
+    said = run(world, fault("stop", machine="b", service="db"), on_b("systemctl start db; systemctl kill -s KILL db"), status=1)
+    assert "db.service has run in the meantime" in said
+    world.a.until("stead status")
+    restart = shell("restart", "for n in 1 2 3; do ssh 10.0.0.$n 'stead vault status || systemctl restart stead-vault'; done")
+    assert "has been restarted" in run(world, fault("seal-vault", token=world.fleet.root_token), restart, machines="a,b,c", status=1)
 
 
 def test_the_units_are_compared_after_the_undo(world):
@@ -146,10 +160,11 @@ def test_the_units_are_compared_after_the_undo(world):
     assert "are down: other.service\n" in said and "is undone" not in said and journal(world)["stead"]["outcome"] == "units-down"
     said = run(world, fill, on_b("systemctl stop app"), step("undo"), on_b("systemctl start app"))
     assert "are down: app.service" in said and journal(world)["stead"]["faults"][0]["state"] == "undone"
+    assert "are down: app.service" in run(world, fill, step("undo"), on_b("systemctl stop app"), status=1)
     assert "still to start db.service" in run(world, fill, on_b("systemctl kill db"))
     start_units(world, other="[Service]\nWatchdogSec=5\nLimitCORE=0\nNotifyAccess=all\nExecStart=\n"
                              "ExecStart=sh -c 'while sleep 0.2; do systemd-notify WATCHDOG=1; done'")
-    run(world, fault("freeze", machine="b", service="other"), on_b("until systemctl -q is-failed other; do sleep 0.2; done"))
+    run(world, fault("freeze", machine="b", service="other", may_end=True), on_b("until systemctl -q is-failed other; do sleep 0.2; done"))
     start_units(world, other="[Service]\nKillMode=none")
     assert "still runs after it was stopped" in run(world, fault("stop", machine="b", service="other"), status=1)
     world.b.sh("systemctl kill other; systemctl stop app db other")
@@ -185,6 +200,16 @@ def test_a_pod_is_frozen_and_killed(world):
     world.b.until(ticks)
     assert "no service would start the pod loose again" in run(world, fault("kill", machine="b", pod="loose"), status=1)
     world.b.sh("stead rkt stop --force loose")
+    world.b.sh("systemd-run -E RKT_EXPERIMENT_APP=true stead rkt app sandbox --net=none --uuid-file-save=/run/uuid")
+    world.b.until("stead rkt status --wait-ready --uuid-file=/run/uuid")
+    uuid = world.b.sh("cat /run/uuid")
+    world.b.sh(f"""export RKT_EXPERIMENT_APP=true
+        stead rkt app add {uuid} example.com/ticker --name=ticker --mnt-volume=name=data,kind=host,source=/srv/data,target=/data
+        stead rkt app start {uuid} --app=ticker""")
+    world.b.until(ticks)
+    run(world, fault("freeze", machine="b", pod=uuid), look, step("undo"), wait)
+    assert seen(world) == ["stands", "runs"]
+    world.b.sh(f"stead rkt stop --force {uuid}")
 
 
 def test_a_cut_link_leaves_only_the_controllers_ssh_open(world):
@@ -192,6 +217,12 @@ def test_a_cut_link_leaves_only_the_controllers_ssh_open(world):
     run(world, fault("cut-link", machine="b"), on_b(reach.format("10.0.0.3/22")), on_b(reach.format("10.0.0.1/22")),
         step("process", "look", path="ssh", arguments=["10.0.0.3", reach.format("10.0.0.2/22")]), shell("look", reach.format("10.0.0.2/2379")))
     assert seen(world) == ["cut"] * 4 and "stead_drill" not in world.b.sh("nft list tables; bash -c '</dev/tcp/10.0.0.3/22'")
+
+
+def test_loss_on_the_port_of_ssh_spares_the_controller(world):
+    reach = "timeout 1 bash -c '</dev/tcp/10.0.0.3/{}' && echo open || echo cut"
+    run(world, fault("loss", machine="b", percent=100, ports=22), on_b(reach.format(22)), on_b(reach.format(2379)))
+    assert seen(world) == ["cut", "open"]
 
 
 def test_the_faults_of_a_killed_controller_end_at_their_deadlines(world):

@@ -1,9 +1,11 @@
 /*
- * fault_types: the faults that a drill can cause, each as three functions of faults.sh. Pure.
+ * fault_types: the faults that a drill can cause, each as four functions of faults.sh. Pure.
  *
  * The check changes nothing. It refuses a fault that could not be undone, or prints one word on
- * each line. Those words are the arguments of the other two, so that they act on exactly
+ * each line. Those words are the arguments of the others, so that they act on exactly
  * what was checked. The undo is idempotent, and also works if the fault was caused only in part.
+ * The observation changes nothing either. It prints a line with what shows that the fault is in
+ * effect, or fails with what it has seen instead. It runs after the cause and before the undo.
  * Values reach them only as arguments, and $0 is the name of this one fault.
  */
 #ifndef DRILL_FAULT_TYPES_H
@@ -21,11 +23,12 @@ struct fault_type {
     const char *of;  /* The value that this member must have, or NULL. */
     /* If set, the machine is the one on which this function prints "leader". */
     const char *find_leader;
-    const char *check, *cause, *undo;
+    const char *check, *cause, *observe, *undo;
+    const char *observe_last; /* If set, it replaces `observe` before the undo. */
     /* Appends the arguments of the check. Returns 0, or ERR_CONFIG with the line. */
     int (*arguments)(struct arena *a, const struct experiment *x, const struct activity *act,
                      struct json *list, struct err *e);
-    struct member members[7];
+    struct member members[8];
 };
 
 /* Fills the fault's fields of act from act->settings. Returns 0, or ERR_CONFIG with the line. */

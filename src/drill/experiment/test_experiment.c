@@ -57,6 +57,17 @@ static void a_mistake_is_told_with_its_line(void **state)
         {FAULT("fault: fill-disk, machine: b, path: /, size: "), "line 6: 'size' must be"},
         {PROBE("provider: {type: process, path: x}"), "line 7: a probe of the hypothesis needs 'tolerance'"},
         {PROBE("provider: {type: undo}, tolerance: 0"), "line 7: the provider 'undo' cannot be used in the hypothesis"},
+        {FAULT("machine: b, fault: loss, percent: 0"), "line 6: 'percent' must be"},
+        {FAULT("machine: b, fault: loss, percent: 101"), "line 6: 'percent' must be"},
+        {FAULT("machine: b, fault: loss, percent: 5, ports: []"), "line 6: 'ports' is empty"},
+        {FAULT("machine: b, fault: loss, percent: 5, peers: []"), "line 6: 'peers' is empty"},
+        {FAULT("machine: b, fault: cut-link, ports: [80, http]"), "line 6: 'ports' must be"},
+        {FAULT("machine: b, fault: cut-link, ports: 65536"), "line 6: 'ports' must be"},
+        {FAULT("machine: b, fault: cut-link, may_end: true"), "line 6: this fault has no key 'may_end'"},
+        {FAULT("machine: b, fault: delay, delay: 100"), "line 6: 'delay' must be"},
+        {FAULT("machine: b, fault: clock, offset: -61m"), "line 6: 'offset' must be"},
+        {FAULT("machine: b, fault: clock, offset: 4"), "line 6: 'offset' must be"},
+        {FAULT("machine: b, fault: clock, offset: '--9'"), "line 6: 'offset' must be"},
         {TOLERANCE("true"), "line 7: this tolerance can never be met"},
         {TOLERANCE("{type: regex, target: body, pattern: x}"), "line 7: the probe's output has no member 'body'"},
         {TOLERANCE("{type: regex, target: stdout, pattern: '('}"), "line 7: "},
@@ -114,7 +125,7 @@ static void a_merge_does_not_override_the_keys_before_it(void **state)
     assert_int_equal(testing_load(&a, slice_str(text), &x, &e), 0);
     assert(x.method.items);
     assert_string_equal(document_text(&a, x.method.items[0].fault_arguments),
-                        "[\"ssh://10.0.0.2\",\"10.0.0.3\"]");
+                        "[\"ssh://10.0.0.2\",\"all\",\"10.0.0.3\"]");
     arena_deinit(&a);
 }
 
@@ -131,7 +142,7 @@ static void a_fault_is_permitted_by_what_its_machine_resolves_to(void **state)
         0);
     assert(x.method.items);
     assert_string_equal(document_text(&a, x.method.items[0].fault_arguments),
-                        "[\"ssh://10.0.0.2\",\"10.0.0.1\",\"::1\"]");
+                        "[\"ssh://10.0.0.2\",\"all\",\"10.0.0.1\",\"::1\"]");
     assert_int_equal(machines_permit(&x.machines, &(struct machine){"b", "local://"}, &e),
                      ERR_CONFIG);
     arena_deinit(&a);

@@ -3,12 +3,14 @@
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "drill/experiment/document.h"
+#include "drill/report/outcome.h"
 #include "drill/report/timing.h"
 
 int drill_metrics_write(struct arena *a, const struct json *journal, struct buf *out)
 {
     const char *title = document_text(a, json_get(json_get(journal, "experiment"), "title"));
-    const struct slice outcome = json_get_str(json_get(journal, "stead"), "outcome");
+    const struct outcome *outcome =
+        outcome_named(json_get_str(json_get(journal, "stead"), "outcome"));
     const uint64_t start_ns = timing_read(journal, "start"), end_ns = timing_read(journal, "end");
     const struct timing t = timing_of(journal, SLICE_EMPTY);
     const struct {
@@ -16,10 +18,9 @@ int drill_metrics_write(struct arena *a, const struct json *journal, struct buf 
         double value;
         bool is_known;
     } gauges[] = {
-        {"stead_drill_passed", "Whether the drill has passed.", slice_eq_str(outcome, "passed"),
-         true},
+        {"stead_drill_passed", "Whether the drill has passed.", outcome->passed, true},
         {"stead_drill_undo_failed", "Whether a fault could not be undone.",
-         slice_eq_str(outcome, "undo-failed"), true},
+         outcome->exit_status == EXIT_UNDO_FAILED, true},
         {"stead_drill_last_run_timestamp_seconds", "When the run ended.",
          (double)end_ns / (double)NS_PER_S, true},
         {"stead_drill_duration_seconds", "How long the run took.",

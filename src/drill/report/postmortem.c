@@ -8,6 +8,7 @@
 #include "drill/experiment/document.h"
 #include "drill/experiment/drill_limits.h"
 #include "drill/report/journal.h"
+#include "drill/report/outcome.h"
 #include "drill/report/timing.h"
 
 #define EXCERPT_MAX 1500 /* A reader wants a screenful of an output; the journal has more. */
@@ -127,7 +128,7 @@ static void put_summary(struct draft *d)
     if (document_get(experiment, "dry") && slice_eq_str(outcome, "passed"))
         outcome = SLICE_LIT("dry-run");
     put(d, "# Postmortem: %s\n\nDescription: %s\n\n**%s**\n\n", member(d, experiment, "title"),
-        member(d, experiment, "description"), timing_describe_outcome(outcome));
+        member(d, experiment, "description"), outcome_named(outcome)->sentence);
     if (document_get(experiment, "dry"))
         put(d, "This was a dry run (%s).\n\n", member(d, experiment, "dry"));
     put(d, "It was run from %s, and began at %s.\n\n", member(d, d->journal, "node"),
@@ -192,12 +193,23 @@ static const char *add_round(struct draft *d, const struct json *state, const ch
 
     if (!last || (before && strcmp(before, failed) == 0))
         return failed;
-    add_event(d, timing_read(last, "end"),
-              json_fmt(d->arena, "Steady state %s the method: %s%s", when,
-                       met ? "met" : "**not met** at ", failed));
+    add_event(
+        d, timing_read(last, "end"),
+        json_fmt(d->arena, "Steady state %s: %s%s", when, met ? "met" : "**not met** at ", failed));
     if (!met)
         show_output(d, last);
     return failed;
+}
+
+static void add_observation(struct draft *d, const struct json *fault, const char *moment)
+{
+    const struct json *o = json_get(fault, moment);
+
+    add_event(d, timing_read(o, "at"),
+              json_fmt(d->arena, "%s on %s: %s: %s",
+                       json_get_bool(o, "in_effect", false) ? "Seen" : "**Not seen in effect**",
+                       member(d, fault, "machine"), member(d, fault, "name"),
+                       member(d, o, "seen")));
 }
 
 static void add_faults(struct draft *d)
@@ -210,6 +222,8 @@ static void add_faults(struct draft *d)
             continue;
         add_event(d, timing_read(f, "start"),
                   json_fmt(d->arena, "Fault %s on %s: %s", member(d, f, "fault"), machine, name));
+        add_observation(d, f, "after_injection");
+        add_observation(d, f, "before_undo");
         if (has(f, "state", "undone"))
             add_event(d, end_ns, json_fmt(d->arena, "Undone on %s: %s", machine, name));
         else if (has(f, "state", "undo-failed") || has(f, "state", "units-down"))
@@ -231,13 +245,14 @@ static void put_timeline(struct draft *d)
     const uint64_t start_ns = timing_read(d->journal, "start");
     const char *failed = "";
 
-    (void)add_round(d, json_get(states, "before"), "before", NULL);
+    (void)add_round(d, json_get(states, "before"), "before the method", NULL);
     add_activities(d, "run", "Step");
     json_each (state, json_get(states, "during"))
-        failed = add_round(d, state, "during", failed);
-    (void)add_round(d, json_get(states, "after"), "after", NULL);
+        failed = add_round(d, state, "during the method", failed);
+    (void)add_round(d, json_get(states, "after"), "after the method", NULL);
     add_faults(d);
     add_activities(d, "rollbacks", "Rollback");
+    (void)add_round(d, json_get(json_get(d->journal, "stead"), "final"), "at the end", NULL);
     d->events->kind = JSON_OBJ;
     json_sort(d->events);
     put(d, "## Timeline\n\n| time (UTC) | since the start | event |\n|---|---|---|\n");

@@ -56,29 +56,9 @@ struct timing timing_of(const struct json *journal, struct slice probe)
         return t;
     json_each (state, json_get(states, "during"))
         add_round(&t, state, probe, start_ns);
-    if (t.probed)
+    if (t.probed) {
         add_round(&t, json_get(states, "after"), probe, start_ns);
+        add_round(&t, json_get(json_get(journal, "stead"), "final"), probe, start_ns);
+    }
     return t;
-}
-
-const char *timing_describe_outcome(struct slice outcome)
-{
-    static const char *const sentences[][2] = {
-        {"passed", "The drill has passed."},
-        {"dry-run", "The dry run has ended. Only a real run gives a verdict."},
-        {"deviated", "The steady state has deviated, which may show a weakness."},
-        {"unhealthy", "The steady state was not met beforehand, so the method was left out."},
-        {"step-failed", "A step of the checklist could not be done."},
-        {"action-failed", "An action has failed, so the drill has not passed."},
-        {"units-down", "Not all units that ran before a fault were found running after it."},
-        {"failed", "The drill has failed."},
-        {"aborted", "The drill was aborted."},
-        {"interrupted", "The drill was interrupted."},
-        {"undo-failed", "A FAULT IS NOT UNDONE. Look at it with 'stead drill status'."},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(sentences); i++)
-        if (slice_eq_str(outcome, sentences[i][0]))
-            return sentences[i][1];
-    return "The journal ends before the drill did: it still runs, or its controller was killed.";
 }

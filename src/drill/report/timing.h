@@ -21,7 +21,4 @@ struct timing timing_of(const struct json *journal, struct slice probe);
 /* The time in that member, in nanoseconds since 1970, or 0. */
 uint64_t timing_read(const struct json *object, const char *name);
 
-/* A sentence for a journal's "outcome". An empty one is that of a run that has not ended. */
-const char *timing_describe_outcome(struct slice outcome);
-
 #endif
