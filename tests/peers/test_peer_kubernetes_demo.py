@@ -51,7 +51,7 @@ def test_the_demo_holds_and_leaves_nothing(interrupt, request):
     # A proxy and a kubeconfig of the user's must not matter.
     env = {"PATH": f"{os.path.dirname(kubectl)}:{DEFAULT_PATH}", "KUBERNETES_BIN": os.path.dirname(apiserver), "TMPDIR": tmp,
            "http_proxy": "http://127.0.0.1:1", "https_proxy": "http://127.0.0.1:1", "KUBECONFIG": "/dev/null",
-           "PG_BIN": os.environ.get("PG_BIN", "")}
+           **{name: os.environ.get(name, "") for name in ("PG_BIN", "PEER_OPENSSH_SERVER")}}
     with subprocess.Popen(["env", "--default-signal=INT", program("stead"), "demo", "kubernetes"], env=env, text=True,
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as demo:
         for line in demo.stdout:
@@ -63,4 +63,5 @@ def test_the_demo_holds_and_leaves_nothing(interrupt, request):
                     os.killpg(demo.pid, signal.SIGINT)
     assert demo.returncode == (130 if interrupt else 0), said
     assert interrupt or " served, 0 failed" in said and "version 2, database user v-" in said
+    assert interrupt or said.count("The drill has passed") == 3 or "They are left out" in said
     assert (machine(), traces(name), os.listdir(tmp)) == (before, [], [])

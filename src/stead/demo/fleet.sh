@@ -155,7 +155,6 @@ serve_page() {
     silently a "systemd-run --quiet -p StandardOutput=file:/run/web stead status --web=$port" && eventually a "grep -o 'http:.*' /run/web"
 }
 
-start_sshd() { machines ssh "$1"; }
 has_failed_controls() { show "$@"; [ $? = 100 ]; }
 
 scene_check() {
@@ -229,23 +228,14 @@ scene_login() {
 
 # ---- game days -------------------------------------------------------------------------------------
 
-# drill NAME VARIABLE ENVIRONMENT
-drill() { check "the drill $1 passes" show a "$3stead drill run $1 --var $2 2>&1 | grep -v ' Probe: '"; }
-
-# It uses the logins that scene_check has set up.
 scene_drills() {
-    local why
     title "Three game days, with faults that the machines would undo by themselves if a died"
-    if [ ! -x "$HERE/stead-drill" ] || ! command -v nft >/dev/null; then
-        note "They are left out, because they need the packages stead-drill and nftables."
-    elif ! why=$("$HERE/stead-demo-machines" check ssh 2>&1); then
-        note "They are left out, because ${why#*: }"
-    else
-        drill etcd-leader machines=a,b,c ''
-        drill vault-seal machines=a,b,c 'VAULT_TOKEN=$(stead vault print token) '
-        drill server-cut-off machine=c ''
-        check "every pod gets requests" all_pods_serve
-    fi
+    prepare_drills || return
+    note "This fleet has no Kubernetes. 'stead demo kubernetes' runs the same drills with its API and its pods."
+    drill etcd-leader machines=a,b,c
+    drill vault-seal machines=a,b,c "$WITH_TOKEN"
+    drill server-cut-off machine=c
+    check "every pod gets requests" all_pods_serve
 }
 
 # ---- the clients -----------------------------------------------------------------------------------

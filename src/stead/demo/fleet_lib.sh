@@ -121,6 +121,28 @@ scene_reboots() {
     check "the fleet is healthy" is_healthy
 }
 
+# ---- game days --------------------------------------------------------------------------------------
+
+WITH_TOKEN='VAULT_TOKEN=$(stead vault print token) '
+
+start_sshd() { quiet "$1" 'systemctl is-active ssh' || machines ssh "$1"; }
+
+# prepare_drills: fails with a note if they cannot run here.
+prepare_drills() {
+    local why='they need the packages stead-drill and nftables.'
+    if [ ! -x "$HERE/stead-drill" ] || ! command -v nft >/dev/null || ! why=$("$HERE/stead-demo-machines" check ssh 2>&1); then
+        note "They are left out, because ${why#*: }"
+        return 1
+    fi
+    must "the machines take logins" for_all start_sshd "${FLEET[@]}"
+}
+
+# drill NAME VARIABLE [ENVIRONMENT]
+drill() {
+    must "the fleet is healthy" is_healthy
+    check "the drill $1 passes" show a "${3:-}stead drill run $1 --var $2 2>&1 | grep -v ' Probe: '"
+}
+
 # ---- office -----------------------------------------------------------------------------------------
 
 # start_postgres: one that was only unpacked is outside /usr, so the machine gets a copy.

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 #
 # stead-demo-kubernetes: Kubernetes on a fleet of three throw-away machines. A web application gets its database users from vault, and
-# serves every request while a new version is rolled out and all machines reboot. Exit status 0 when every check held.
+# serves every request while a new version is rolled out, all machines reboot, and etcd and vault lose their leaders. Then a server
+# is cut off. Exit status 0 when every check held.
 #
 # usage: stead demo kubernetes [--keep]
 # Kubernetes' programs are looked for in the directory KUBERNETES_BIN, and then on the PATH.
@@ -21,7 +22,7 @@ VERSION=1.34.3
 PATIENCE=900 # Seconds to wait for the three reboots, which take three minutes on an idle machine.
 
 declare -A found
-psql='' cpu_group=''
+psql='' cpu_group='' has_drills=false
 
 # ---- the application --------------------------------------------------------------------------------
 
@@ -145,8 +146,25 @@ scene_rollout() {
     check "all pages are new" test "$(grep -vc 'version 2,' <<<"$ANSWER")" = 0
 }
 
+scene_drills() {
+    title "Two game days, whose steady state includes Kubernetes' API and the pods. office still requests the page"
+    prepare_drills || return
+    has_drills=true
+    drill etcd-leader "machines=a,b,c --var url=http://${ENTRIES[0]}/"
+    drill vault-seal "machines=a,b,c --var url=http://${ENTRIES[0]}/" "$WITH_TOKEN"
+}
+
+scene_cut() {
+    title "A third game day: a server is cut off. Requests for its pods fail until Kubernetes notices that"
+    must "the pods are spread anew" silently a 'stead kubectl rollout restart deployment/shop'
+    must "the new pods are ready" is_rolled_out
+    must "the old pods are gone" has_users 3
+    must "a pod runs on b or c" silently a "stead kubectl get pods -o custom-columns=:.spec.nodeName | grep -x '[bc]' | tail -n 1"
+    drill server-cut-off "machine=$ANSWER --var url=http://${ENTRIES[0]}/"
+}
+
 scene_result() {
-    title "Each machine was drained first. What the client has noticed"
+    title "Each machine was drained before its reboot. What the client has noticed"
     must "the client ends" eventually office 'touch /run/enough; ! systemctl -q is-active reader'
     report_requests
     check "requests were sent" test "$(count requests served)" -gt 100
@@ -217,7 +235,9 @@ main() {
     scene_secrets
     scene_rollout
     scene_reboots
+    scene_drills
     scene_result
+    ! $has_drills || scene_cut
     finish
 }
 
