@@ -31,6 +31,7 @@ enum node_type {
 #define ARGUMENTS  "(*nn.n)"
 #define PARAMETERS "(-*(-.n)--.(-*(--n)))"
 /* clang-format off */
+/* NOLINTBEGIN(bugprone-suspicious-missing-comma) */
 static const char *const shapes[N_LAST] = {
     [N_SCOPE] = "(l.n)", [N_CLASS] = "(-n(l.n))", [N_MODULE] = "(-(l.n))", [N_SCLASS] = "(n(l.n))",
     [N_DEF] = "(-l" PARAMETERS "n)", [N_SDEF] = "(n-l" PARAMETERS "n)",
@@ -45,6 +46,7 @@ static const char *const shapes[N_LAST] = {
     [N_DOT2] = "(n.n)", [N_DOT3] = "(n.n)", [N_DSTR] = "*n", [N_DXSTR] = "*n", [N_DREGX] = "(*n)",
     [N_DSYM] = "n", [N_WORDS] = "*n", [N_SYMBOLS] = "*n",
 };
+/* NOLINTEND(bugprone-suspicious-missing-comma) */
 /* clang-format on */
 
 /* What surrounds a node. Each node gets a copy of its parent's. */
@@ -422,7 +424,8 @@ static void visit_rescue(struct context c, mrb_ast_node *clause)
 static const char *walk(struct context *c, struct scope *inner, mrb_ast_node **place,
                         const char *shape)
 {
-    mrb_ast_node *none = NULL, *cell = *place;
+    static mrb_ast_node *none;
+    mrb_ast_node *cell = *place;
     const char letter = *shape++;
 
     if (letter == '*') {
@@ -431,9 +434,9 @@ static const char *walk(struct context *c, struct scope *inner, mrb_ast_node **p
         return walk(c, inner, &none, shape);
     }
     if (letter == '(') {
-        for (; *shape != ')' && *shape != '.'; cell = cell_at(cell, 1))
-            shape = walk(c, inner, cell ? &cell->car : &none, shape);
-        return (*shape == '.' ? walk(c, inner, &cell, shape + 1) : shape) + 1;
+        for (; *shape != ')' && *shape != '.'; place = *place ? &(*place)->cdr : &none)
+            shape = walk(c, inner, *place ? &(*place)->car : &none, shape);
+        return (*shape == '.' ? walk(c, inner, place, shape + 1) : shape) + 1;
     }
     if (letter == 'l') {
         inner->locals = place;
