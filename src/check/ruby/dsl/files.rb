@@ -2,6 +2,7 @@ module Stead
   # The files of profiles. An archive that has been opened appears as a directory at its own path.
   module Files
     DEPTH_MAX = 32 # A symbolic link to a parent would otherwise be followed without end.
+    ESSENTIAL = %r{/(?:controls|libraries)(?:/|\z)|\.rb\z|/inspec\.\w+\z}.freeze # These paths decide which tests run.
 
     @unpacked = {}
     @listings = {} # These are the names in each directory of an archive.
@@ -104,7 +105,7 @@ module Stead
       def follow(files, name, target)
         content = files[join(File.dirname(name), target)]
         return content if content.is_a?(String)
-        raise FileError, "the link #{name} leads to no file in the archive" if name.match?(%r{/(?:controls|libraries)(?:/|\z)|\.rb\z|/inspec\.\w+\z})
+        raise FileError, "the link #{name} leads to no file in the archive" if name.match?(ESSENTIAL)
       end
 
       def enter(name, archive)

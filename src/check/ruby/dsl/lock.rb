@@ -141,7 +141,8 @@ module Stead
 
       pin = pin_of(record)
       inner = entry.fetch('relative_path', '.').to_s
-      names = [*pin.values_at('sha256', 'ref'), entry['name']].compact.product(['', '.tar.gz', '.zip']).map { |parts| "#{parts.join}/#{inner}" }
+      keys = [*pin.values_at('sha256', 'ref'), entry['name']].compact
+      names = keys.product(['', '.tar.gz', '.zip']).map { |parts| "#{parts.join}/#{inner}" }
       names << "#{Stead.sha256("#{pin['ref'] || pin['git']}#{entry['relative_path']}")}/#{File.basename(inner)}"
       found = names.map { |name| Files.join(vendor, name) }.find { |path| Files.directory?(path) || Files.archive?(path) }
       found && [found, { 'resolved_source' => pin.empty? ? { 'path' => File.expand_path(found) } : pin }]
@@ -174,7 +175,7 @@ module Stead
     def inner_directory(entry, point)
       tops = Files.children(point).size == 1 ? [point, *Files.children(point)] : [point]
       paths = tops.map { |top| Files.join(top, "./#{entry['relative_path']}") }.select { |path| "#{path}/".start_with?("#{point}/") }
-      paths.find { |path| Files.file?("#{path}/inspec.yml") } or raise FileError, "there is no inspec.yml; name its directory with relative_path"
+      paths.find { |path| Files.file?("#{path}/inspec.yml") } or raise FileError, 'there is no inspec.yml; check relative_path'
     end
   end
 end

@@ -177,7 +177,8 @@ module Stead
       name = (entry['name'] ||= profile.name).to_s
       metadata.mistake(entry, 'name', "two dependencies have the name '#{name}'") if @dependencies[name]
       @dependencies[name] = profile
-      { 'name' => name }.merge(record).merge('version_constraints' => check_version(entry, profile, record), 'dependencies' => profile.records)
+      constraints = check_version(entry, profile, record)
+      { 'name' => name }.merge(record).merge('version_constraints' => constraints, 'dependencies' => profile.records)
     end
 
     def locate(entry, locked)

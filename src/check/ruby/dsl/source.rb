@@ -194,7 +194,8 @@ module Stead
       commit_of('FETCH_HEAD')
     rescue FileError
       # An abbreviated commit needs the whole history, and so does a server that cannot send a single commit.
-      git('fetch', '--quiet', '--no-auto-gc', '--', @url, *(name == 'HEAD' ? [name] : %w[heads tags].map { |set| "refs/#{set}/*:refs/#{set}/*" }))
+      refs = name == 'HEAD' ? [name] : %w[heads tags].map { |set| "refs/#{set}/*:refs/#{set}/*" }
+      git('fetch', '--quiet', '--no-auto-gc', '--', @url, *refs)
       commit_of(name == 'HEAD' ? 'FETCH_HEAD' : name)
     end
 
