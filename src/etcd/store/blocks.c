@@ -1,5 +1,7 @@
 #include "etcd/store/blocks.h"
 
+#include "base/crc32c.h"
+
 /* Table key: one byte, then for a block the table key of its first record in the index; the first
  * block begins before all. Payload of a block: records 4, live keys 8. Of the stamp: number and sum
  * of the index's records, 8 each. */
@@ -209,18 +211,34 @@ int blocks_change(struct blocks *b, const struct table_reader *r, struct slice k
     return replace_block(r, c, &block);
 }
 
-void blocks_probe(const struct blocks *b, const struct table_reader *r, struct slice key)
+void blocks_forget_probes(struct blocks *b)
+{
+    if (b->expects_any)
+        memset(b->expected, 0, sizeof b->expected);
+    b->expects_any = false;
+}
+
+void blocks_probe(struct blocks *b, const struct table_reader *r, struct slice key)
 {
     cleanup_cursor MDB_cursor *c = NULL;
+    struct index_entry entry;
     struct block block;
-    /* Long keys bypass the memtable, so one write may add several after their probes. */
-    const uint32_t others = key.n > INDEX_KEY_INLINE_MAX ? b->max / 4 : 0;
 
-    if (open_cursor(r, &c) < 0 || find(r, c, key, &block) < 0 || block.records + others < b->max)
+    if (open_cursor(r, &c) < 0 || find(r, c, key, &block) < 0)
+        return;
+    /* Long keys bypass the memtable, so one write may add several after their probes. */
+    uint16_t *expected = &b->expected[crc32c(0, block.key, block.nkey) % ARRAY_LEN(b->expected)];
+    const uint32_t others = *expected;
+    if (key.n > INDEX_KEY_INLINE_MAX) {
+        if (index_get(r, key, &entry) == 0)
+            return;
+        *expected += others < UINT16_MAX;
+        b->expects_any = true;
+    }
+    if (block.records + others < b->max)
         return;
     /* One more record splits the block, which reads its first half. */
     cleanup_index_iter struct index_iter it = {0};
-    struct index_entry entry;
     if (index_iter_init(&it, r, begin_of(&block), SLICE_LIT("\0")) == 0)
         while (index_iter_next(&it, &key, &entry) > 0 &&
                it.records <= MAX(block.records, b->max) / 2 + 1)

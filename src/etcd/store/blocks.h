@@ -23,6 +23,9 @@
 struct blocks {
     uint32_t max;       /* records of a block; more are split */
     struct buf scratch; /* a record being built */
+    /* New long keys that were probed since the last write, by a hash of their block's key. */
+    uint16_t expected[256];
+    bool expects_any;
 };
 
 void blocks_init(struct blocks *b);
@@ -59,7 +62,9 @@ int blocks_stamp(struct blocks *b, const struct table_reader *r, const struct ta
 int blocks_change(struct blocks *b, const struct table_reader *r, struct slice key, int records,
                   int live);
 /* Notes the uncached pages that blocks_change would read. */
-void blocks_probe(const struct blocks *b, const struct table_reader *r, struct slice key);
+void blocks_probe(struct blocks *b, const struct table_reader *r, struct slice key);
+/* Says that the write which was probed has ended. */
+void blocks_forget_probes(struct blocks *b);
 
 struct blocks_sum {
     uint64_t records, live;

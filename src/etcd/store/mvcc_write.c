@@ -33,6 +33,7 @@ int64_t mvcc_write_end(struct mvcc *m, struct mvcc_event **ret_events, size_t *r
         m->dirty = true;
     }
     m->stats.txns += m->ops > 1;
+    blocks_forget_probes(&m->blocks);
     m->writing = false;
     m->arena = NULL;
     if (ret_events)

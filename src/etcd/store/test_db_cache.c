@@ -212,6 +212,36 @@ static void a_put_under_a_range_tombstone_probes_the_links_of_both(void **state)
     store_free(&s);
 }
 
+static void long_keys_probe_half_of_a_block_only_if_they_may_split_it(void **state)
+{
+    uint8_t key[1000] = {0};
+    size_t cached[2] = {0};
+    struct store s;
+    uint64_t n = 0;
+
+    store_new(&s);
+    for (; n < 500; n++) {
+        put_be64(key, n);
+        store_put(&s, slice_of(key, sizeof key), SLICE_EMPTY, 0);
+    }
+    store_checkpoint(&s);
+    mvcc_set_nonblocking(s.m, true);
+    map = s.db->map;
+    evict(&s);
+    for (size_t round = 0; round < ARRAY_LEN(cached); round++) {
+        do {
+            for (size_t i = 0; i < (round ? 20 : 1); i++) {
+                put_be64(key, n + i);
+                mvcc_probe_write(s.m, slice_of(key, sizeof key), 0);
+            }
+        } while (fetch(mvcc_misses(s.m)));
+        for (size_t i = 0; i < sizeof absent; i++)
+            cached[round] += !absent[i];
+    }
+    assert_true(cached[1] > 2 * cached[0]);
+    store_free(&s);
+}
+
 static void damaged_pages_count_as_cached(void **state)
 {
     const uint64_t size = (uint64_t)getpagesize();
@@ -261,6 +291,7 @@ int main(void)
         cmocka_unit_test(a_cold_compaction_removes_the_same_records),
         cmocka_unit_test(an_expansion_ends_although_its_values_do_not_fit_the_cache),
         cmocka_unit_test(a_put_under_a_range_tombstone_probes_the_links_of_both),
+        cmocka_unit_test(long_keys_probe_half_of_a_block_only_if_they_may_split_it),
         cmocka_unit_test(damaged_pages_count_as_cached),
         cmocka_unit_test(a_filter_that_kills_for_mincore_is_noticed),
     };
