@@ -4,6 +4,8 @@ module Stead
     # `options` belong to the mount, and `super_options` to its file system.
     Entry = Struct.new(:path, :options, :type, :device, :super_options, :id, :parent)
 
+    def self.all() = parse(Target.read_proc('/proc/self/mountinfo').to_s)
+
     def self.parse(text)
       text.split("\n").map do |line|
         # A field may be empty, and split(' ') would skip it.
