@@ -4,6 +4,7 @@
  * One request to the runner stores the undo and then causes the fault. A fault is on our list and
  * in the journal before that request is sent, because a lost response says nothing about it.
  */
+#include <sys/eventfd.h>
 #include <sys/random.h>
 
 #include "base/clock.h"
@@ -14,8 +15,11 @@
 #include "drill/experiment/redact.h"
 #include "drill/remote.h"
 
+#define OBSERVE_AHEAD_NS (10 * NS_PER_S) /* This is enough for a slow login. */
+
 struct fault {
     struct fault *next;
+    struct drill *drill;
     const struct activity *activity;
     struct machine machine;
     char id[sizeof REMOTE_ID_PREFIX + 16];
@@ -28,6 +32,8 @@ struct fault {
     struct arena arena;       /* It holds the next two. */
     const struct json *words; /* What the check has printed. */
     const struct json *units; /* What units_before has printed, or NULL without systemd. */
+    pthread_t observer;       /* It runs until observer_fd is written, unless that is -1. */
+    int observer_fd;
     bool to_observe; /* It was seen in effect, and is yet to be observed before its undo. */
     bool reported;   /* Its undo is in the journal. */
     bool units_down; /* After the undo, some of them are down or could not be compared. */
@@ -156,6 +162,8 @@ static struct fault *record_fault(struct drill *d, struct arena *a, const struct
     struct json *entry = json_obj(a);
 
     *f = (struct fault){.next = d->faults,
+                        .drill = d,
+                        .observer_fd = -1,
                         .activity = act,
                         .machine = *m,
                         .deadline_ns = now_ns + act->duration_ns};
@@ -198,6 +206,62 @@ static int observe(struct drill *d, struct runner *runner, struct fault *f, cons
     return r;
 }
 
+/* A drill that was stopped cannot pass, so nothing delays its undo. */
+static void observe_before_undo(struct drill *d, struct fault *f, bool last_try)
+{
+    const struct fault_type *type = f->activity->fault;
+    cleanup_runner struct runner *runner = NULL;
+    struct err e = {0};
+
+    if (!f->to_observe || drill_is_interrupted(d) || d->status != DRILL_COMPLETED)
+        return;
+    if (last_try)
+        (void)remote_open_with_retries(d->conf, &f->machine, &runner, &e);
+    else if (remote_open(d->conf, &f->machine, &runner, &e) < 0)
+        return;
+    f->to_observe = false;
+    if (observe(d, runner, f, "before_undo", type->observe_last ?: type->observe, &e) == 0)
+        return;
+    drill_say(d, "  '%s' is not seen in effect on %s: %s", f->activity->name, f->machine.name,
+              e.msg);
+    if (!json_get_bool(f->activity->settings, "may_end", false))
+        d->no_effect = true;
+}
+
+/* A fault that lasts its whole duration has to be observed before the machine undoes it. */
+static void *observe_before_deadline(void *ctx)
+{
+    struct fault *f = ctx;
+    const uint64_t left_ns = f->deadline_ns - MIN(f->deadline_ns, clock_wall_ns(&clock_system));
+
+    if (drill_wait(f->drill, left_ns - MIN(left_ns / 2, OBSERVE_AHEAD_NS), f->observer_fd))
+        observe_before_undo(f->drill, f, false);
+    return NULL;
+}
+
+static int start_observer(struct fault *f, struct err *e)
+{
+    f->observer_fd = eventfd(0, EFD_CLOEXEC);
+    const int r = f->observer_fd < 0
+                      ? -errno
+                      : -pthread_create(&f->observer, NULL, observe_before_deadline, f);
+
+    if (r == 0)
+        return 0;
+    if (f->observer_fd >= 0)
+        close(take_fd(&f->observer_fd));
+    return err_set(e, r, "start a thread");
+}
+
+static void stop_observer(struct fault *f)
+{
+    if (f->observer_fd < 0)
+        return;
+    (void)eventfd_write(f->observer_fd, 1);
+    pthread_join(f->observer, NULL);
+    close(take_fd(&f->observer_fd));
+}
+
 static int cause_fault(struct drill *d, struct arena *a, const struct activity *act,
                        const struct machine *m, struct json **ret, struct err *e)
 {
@@ -234,7 +298,7 @@ static int cause_fault(struct drill *d, struct arena *a, const struct activity *
     *ret = json_obj(a);
     json_set_cstr(*ret, "machine", json_cstr(a, m->name));
     json_set_cstr(*ret, "id", json_cstr(a, f->id));
-    return r;
+    return r ?: start_observer(f, e);
 }
 
 int provider_fault(struct drill *d, struct arena *a, const struct activity *act, struct json **ret,
@@ -342,30 +406,9 @@ static size_t count_faults(const struct drill *d)
     return n;
 }
 
-/* A drill that was stopped cannot pass, so nothing delays its undo. */
-static void observe_before_undo(struct drill *d, struct fault *f, bool last_try)
-{
-    const struct fault_type *type = f->activity->fault;
-    cleanup_runner struct runner *runner = NULL;
-    struct err e = {0};
-
-    if (!f->to_observe || drill_is_interrupted(d) || d->status != DRILL_COMPLETED)
-        return;
-    if (last_try)
-        (void)remote_open_with_retries(d->conf, &f->machine, &runner, &e);
-    else if (remote_open(d->conf, &f->machine, &runner, &e) < 0)
-        return;
-    f->to_observe = false;
-    if (observe(d, runner, f, "before_undo", type->observe_last ?: type->observe, &e) == 0)
-        return;
-    drill_say(d, "  '%s' is not seen in effect on %s: %s", f->activity->name, f->machine.name,
-              e.msg);
-    if (!json_get_bool(f->activity->settings, "may_end", false))
-        d->no_effect = true;
-}
-
 static void observe_one(void *ctx, size_t i)
 {
+    stop_observer(fault_at(ctx, i));
     observe_before_undo(ctx, fault_at(ctx, i), false);
 }
 

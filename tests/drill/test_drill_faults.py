@@ -145,7 +145,6 @@ def add_link(box):
 @pytest.mark.parametrize("one, script, reason", [
     (fault("fill-disk", **FILL), "rm /run/.stead_drill_*", "the file that filled the disk is gone"),
     (fault("fill-disk", **FILL), "mount -o remount,size=8m /run", "the disk is not full"),
-    pytest.param(fault("fill-disk", 3, **FILL), "while [ -e /run/.stead_drill_* ]; do sleep 0.1; done", "'duration' has run out", marks=pytest.mark.slow),
     (fault("cut-link", machine="local://", peers="10.9.0.2"), "true", "no packet was dropped"),
     (fault("loss", machine="local://", percent=50), "nft flush ruleset", "its nftables table is gone"),
     (fault("cut-link", machine="local://"), "nft flush $(nft list tables)", "rules have been flushed")])
@@ -154,6 +153,12 @@ def test_a_fault_that_is_not_in_effect_before_its_undo_fails_the_drill(box, one,
     assert box.journal["stead"]["outcome"] == "no-effect" and 'passed{drill="a trial"} 0' in box.read("m.prom")
     assert all(reason in text for text in (said, box.read("draft.md"), box.read("journal.json")))
     assert box.sh("nft list tables; find /run -name '.stead_drill_*'").stdout == ""
+
+
+@pytest.mark.slow
+def test_a_fault_that_lasts_its_duration_is_observed_before_that_ends(box):
+    box.run(experiment(fault("fill-disk", 6, **FILL), shell("wait", "while [ -e /run/.stead_drill_* ]; do sleep 0.1; done"), **HERE))
+    assert box.journal["stead"]["faults"][0]["before_undo"]["in_effect"]
 
 
 def test_a_fault_that_may_end_has_to_be_seen_only_once(box):
