@@ -102,13 +102,8 @@ class Regexp
   end
 
   def inspect
-    escaped = false
-    text = source.chars.map do |c|
-      bare_slash = c == '/' && !escaped
-      escaped = c == '\\' && !escaped
-      bare_slash ? '\/' : c
-    end
-    "/#{text.join}/#{__letters}"
+    text = source.include?('/') ? source.__replace(%r{(\\.)|/}m, false) { |found| found[1] || '\/' } : source
+    "/#{text}/#{__letters unless options.zero?}"
   end
 
   # Returns a MatchData or nil, and leaves $~ alone.
