@@ -5,13 +5,14 @@
 #include "plan/diff.h"
 
 #define SIGNS " +-~/<=>." /* What stands before a name. */
+/* Outputs, and the attributes of what OpenTofu forgets, are in the column of the resources. */
 enum { RESOURCE_COLUMN = 4, ATTRIBUTE_COLUMN = 8 };
 
 struct masker {
     struct arena *arena;
     const struct secrets *secrets;
     struct map hidden;     /* Keys are '"TYPE" "NAME" ATTRIBUTE', or ' OUTPUT'. */
-    struct slice resource; /* '"TYPE" "NAME"' of the last heading. */
+    struct slice resource; /* '"TYPE" "NAME"' of the last heading, or empty among the outputs. */
     size_t hidden_column;  /* Of the name whose value is being left out, or 0. */
     struct buf out;
 };
@@ -62,16 +63,20 @@ static bool continues_value(const char *line, size_t column)
 static void add_line(struct masker *m, const char *line)
 {
     const size_t column = strspn(line, SIGNS), name_end = column + strcspn(line + column, " ");
-    const bool is_heading = column <= RESOURCE_COLUMN && strncmp(line + name_end, " \"", 2) == 0;
-    const struct slice owner = column == ATTRIBUTE_COLUMN ? m->resource : SLICE_LIT("");
+    const struct slice rest = slice_str(line + column);
+    const bool is_heading =
+        column <= RESOURCE_COLUMN &&
+        (slice_starts(rest, SLICE_LIT("resource \"")) || slice_starts(rest, SLICE_LIT("data \"")));
 
     if (m->hidden_column && continues_value(line, m->hidden_column))
         return;
     m->hidden_column = 0;
     if (is_heading)
         m->resource = slice_trim(slice_str(line + name_end), " {");
+    else if (strcmp(line, "Changes to Outputs:") == 0)
+        m->resource = SLICE_LIT("");
     else if ((column == ATTRIBUTE_COLUMN || column == RESOURCE_COLUMN) &&
-             map_get(&m->hidden, arena_fmt(m->arena, "%.*s %.*s", SLICE_ARG(owner),
+             map_get(&m->hidden, arena_fmt(m->arena, "%.*s %.*s", SLICE_ARG(m->resource),
                                            (int)(name_end - column), line + column)))
         m->hidden_column = column;
     /* The keys of addresses and the ids of imports are data too. */

@@ -24,6 +24,13 @@ static void only_attributes_with_an_unmarked_secret_are_left_out(void **state)
                                "          + x = \"hunter2\"\n"
                                "        }\n"
                                "    }\n"
+                               "  . resource \"t\" \"a\" {\n"
+                               "    block \"label\" {}\n"
+                               "    copy = <<-EOT\n"
+                               "        one\n\n"
+                               "        two\n"
+                               "    EOT\n"
+                               "}\n"
                                "  + resource \"t\" \"b\" {\n"
                                "      + copy = \"\x1b\"\n";
     struct summary_input in = {0};
@@ -38,6 +45,10 @@ static void only_attributes_with_an_unmarked_secret_are_left_out(void **state)
                         "      + key  = (sensitive value)\n"
                         "      + block = (sensitive)\n"
                         "    }\n"
+                        "  . resource \"t\" \"a\" {\n"
+                        "    block = (sensitive)\n"
+                        "    copy = (sensitive)\n"
+                        "}\n"
                         "  + resource \"t\" \"b\" {\n"
                         "      + copy = \"?\"");
     arena_deinit(&a);
