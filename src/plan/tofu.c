@@ -18,6 +18,9 @@
 #define RENDERING_MAX ((size_t)4 << 20)   /* About 80,000 lines, which a browser still shows. */
 /* With pauses of 1, 2, 4, 8, 16, 30 and 30 s, a write outlasts an election or a restart. */
 #define RETRY_MAX "7"
+/* Shell wrappers and old releases of Terraform put their output on lower descriptors, and the plan
+ * file would be printed there, with the state's secrets. */
+#define PLAN_FD_MIN 10
 
 static bool is_on_path(struct session *s, const char *name)
 {
@@ -116,7 +119,8 @@ int tofu_open(struct session *s, const char *state, const char *plan, struct tof
         return err_say(&s->err, ERR_CONFIG,
                        "neither tofu nor terraform is on the PATH; install one "
                        "(https://opentofu.org), or name it with --tofu");
-    ret->plan_fd = memfd_create("plan", 0);
+    cleanup_close int fd = memfd_create("plan", 0);
+    ret->plan_fd = fd < 0 ? fd : fcntl(fd, F_DUPFD, PLAN_FD_MIN);
     if (ret->plan_fd < 0)
         return err_set(&s->err, -errno, "create the plan file in memory");
     ret->plan_path = session_text(s, "/dev/fd/%d", ret->plan_fd);

@@ -302,3 +302,10 @@ def test_the_machines_settings_and_the_token_file_reach_tofu(tmp_path):
 def test_the_demo_runs_without_tofu():
     done = subprocess.run([program("stead"), "demo", "plan"], capture_output=True, text=True, env={**os.environ, "TOFU_BIN": ""})
     assert done.returncode == 0 and "opentofu.org" in done.stdout, done.stdout + done.stderr
+
+
+def test_a_wrapper_that_uses_descriptors_does_not_print_the_plan_file(ann):
+    wrapper = ann.dir / "wrapper"
+    wrapper.write_text(f'#!/bin/sh\nexec "{STUB}" "$@" 3>&1 4>&1 5>&1 6>&1 7>&1 8>&1 9>&1\n')
+    wrapper.chmod(0o755)
+    assert SECRET not in ann.run("plan", "--tofu", wrapper)
