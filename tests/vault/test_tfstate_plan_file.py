@@ -1,10 +1,17 @@
 """vault's rules judge the plan file, whatever its summary says."""
+import concurrent.futures
+import os
+import pathlib
+import re
 import struct
 
 import pytest
 
 from harness.plan_file import UNKNOWN, archive, change, field, message
+from harness.ring import program
 from harness.tfstate import Backend, login, set_up, state_text, submit
+from harness.vault import VaultServer
+from harness.wait import until
 
 CREATE = change("t.r0", "create")
 GOOD = archive(message(CREATE))
@@ -68,6 +75,32 @@ def test_provisioners_are_found_in_the_configuration(judge):
         assert not reasons("removed {\n" + line)
     assert reasons('{"removed": [{"provisione\\u0072": {"file": {}}}]}', "a.tf.json")
     assert not reasons('{"locals": {"provisioner": "ebs"}}', "a.tf.json")
+
+
+def test_the_provisioners_of_the_summary_hide_no_others(vault, root, ann, name):
+    root.must(root.write(f"terraform/rules/shop/{name}"))
+    file = archive(message(), ("tfconfig/m-/old.tf", 'removed {\nprovisioner "file" {'))
+    assert submit(vault, ann, f"shop/{name}", file=file, provisioners=["t.a"]).data["reasons"] == ["old.tf has a provisioner", "t.a has a provisioner"]
+
+
+@pytest.mark.slow
+def test_a_plan_that_waits_for_the_disk_is_not_kept_unpacked(tmp_path):
+    def mib(kind):
+        return int(re.search(rf"{kind}:\s*(\d+)", pathlib.Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
+    stall, file = tmp_path / "stall", archive(message(), ("tfconfig/m-/a.tf", bytes(64 << 20)))
+    env = {"LD_PRELOAD": program("stall.so"), "STALL_FILE": str(stall),
+           "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0:quarantine_size_mb=0"}
+    with concurrent.futures.ThreadPoolExecutor() as pool, VaultServer(env=env) as server:
+        set_up(server.start().init_and_unseal())
+        limit = mib("VmHWM") + 32
+        stall.touch()
+        response = pool.submit(submit, server, server.root_token, "a", file=file)
+        try:
+            until(lambda: mib("VmHWM") > limit > mib("VmRSS"))
+            assert not response.done()
+        finally:
+            stall.unlink()
+        assert response.result().data["confirmed"]
 
 
 def test_an_unreadable_file_is_held(judge):

@@ -128,7 +128,6 @@ static bool mask_and_compare(struct arena *a, struct json *found, const struct j
 
 static void compare(struct arena *a, const struct json *summary, struct plan_file *f)
 {
-    const struct json *provisioners = json_get(summary, "provisioners");
     const bool same_changes =
         mask_and_compare(a, json_get(f->facts, "changes"), json_get(summary, "changes"), NULL);
     const bool same_drift =
@@ -137,9 +136,9 @@ static void compare(struct arena *a, const struct json *summary, struct plan_fil
     if (!same_changes || !same_drift)
         (void)err_say(&f->doubt, ERR_NOT_TRUSTED,
                       "THE SUMMARY IS FALSE: the plan file has other changes");
-    /* The summary names resources, where we know only files. The rules hold either. */
-    if (provisioners && provisioners->n)
-        json_set_cstr(f->facts, "provisioners", json_clone(a, provisioners));
+    /* The summary names resources, where we know only files. But it lacks "removed" blocks. */
+    json_each (address, json_get(summary, "provisioners"))
+        json_add(json_get(f->facts, "provisioners"), json_str(a, address->text));
 }
 
 void plan_file_read(struct arena *a, struct slice file, const struct json *summary,

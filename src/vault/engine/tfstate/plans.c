@@ -16,7 +16,7 @@
 #define PLANS_MAX 32
 
 struct submission {
-    struct slice state, id, hash;
+    struct slice state, id, hash, archive;
     struct json *summary;
     size_t summary_bytes, bytes;
     struct plan_file file;
@@ -108,15 +108,29 @@ static int add_plan(struct request *rq, const struct submission *s, struct slice
     return BLOB_KEEP;
 }
 
+/* The memory is freed before the request waits for the storage, so there is at most one such arena
+ * for each processor. */
+static int read_and_add_plan(struct request *rq, struct submission *s, struct slice blob)
+{
+    struct arena scratch;
+
+    arena_init(&scratch, PLAN_FILE_MEMORY_MAX);
+    plan_file_read(&scratch, s->archive, s->summary, &s->file);
+    const int r = add_plan(rq, s, blob);
+    arena_reset_wipe(&scratch);
+    arena_deinit(&scratch);
+    return r;
+}
+
 /* The same plan again is a repeated request, and keeps the status that it has. */
 static int decide_plan(struct request *rq, struct slice blob, void *ctx)
 {
-    const struct submission *s = ctx;
+    struct submission *s = ctx;
     struct plan p = {0};
     const int r = plan_load(rq, s->id, &p);
 
     if (r < 0)
-        return r == -ENOENT ? add_plan(rq, s, blob) : r;
+        return r == -ENOENT ? read_and_add_plan(rq, s, blob) : r;
     if (!slice_eq(json_get_str(p.record, "hash"), s->hash))
         return req_fail(rq, 409, "another plan has the same id; plan again");
     tf_record_respond(rq, p.record);
@@ -130,7 +144,6 @@ static int store_plan(struct request *rq)
     uint8_t *content = arena_alloc(rq->arena, text.n + base64_decoded_max(encoded.n));
     struct submission s = {req_str(rq, "name"), .hash = tf_record_sha256(rq, text),
                            .summary_bytes = text.n};
-    struct arena scratch;
     size_t n;
 
     if (!content || !s.hash.n)
@@ -147,12 +160,8 @@ static int store_plan(struct request *rq)
     s.bytes = text.n + n;
     s.id = arena_fmt(rq->arena, "%.*s/%.*s", SLICE_ARG(s.state), PLAN_ID_CHARS,
                      (const char *)s.hash.p);
-    arena_init(&scratch, PLAN_FILE_MEMORY_MAX);
-    plan_file_read(&scratch, slice_of(content + text.n, n), s.summary, &s.file);
-    const int r = blob_store(rq, slice_of(content, s.bytes), decide_plan, &s);
-    arena_reset_wipe(&scratch);
-    arena_deinit(&scratch);
-    return r;
+    s.archive = slice_of(content + text.n, n);
+    return blob_store(rq, slice_of(content, s.bytes), decide_plan, &s);
 }
 
 static int submit_plan(struct request *rq)
