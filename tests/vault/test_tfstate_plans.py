@@ -98,12 +98,14 @@ def check_restore(server, save, restore):
     team = Team(set_up(server), server.client, "db")
     approved, passed = team.plan("delete"), team.plan("create")
     team.approve(approved)
+    anonymous = team.plan("create", by=server.root_token)
     backup = save()
     team.tofu(approved).apply(state_text(1))
     restore(backup)
     until(lambda: team.tofu().get().status == 404)
     for plan in approved, passed:
         assert "waits for approval" in refusal(team.tofu(plan).lock())
+    assert "makes a new one" in refusal(Backend(server, server.root_token, team.name, anonymous["id"]).lock())
     team.client = server.client
     assert "make sure that it was not applied" in team.approve(approved).data["reasons"][-1]
     team.tofu(approved).apply(state_text(1))

@@ -72,6 +72,7 @@ static bool has_lapsed(struct request *rq, const struct json *record)
     return term.n && !slice_eq(term, current_term(rq));
 }
 
+/* Nobody could approve the plan of a requester without an entity, so that one expires. */
 static void hold_again(struct request *rq, struct plan *p)
 {
     static const char why[] = "vault has been restarted, restored or failed over since the plan "
@@ -80,7 +81,9 @@ static void hold_again(struct request *rq, struct plan *p)
 
     if (reasons && !(reasons->last && slice_eq_str(reasons->last->text, why)))
         json_add(reasons, json_cstr(rq->arena, why));
-    set_status(rq, p, PLAN_HELD);
+    set_status(rq, p,
+               json_get_str(json_get(p->record, "requested_by"), "entity_id").n ? PLAN_HELD
+                                                                                : PLAN_EXPIRED);
 }
 
 int plan_from_record(struct request *rq, struct json *record, struct plan *ret)
