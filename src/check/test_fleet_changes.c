@@ -91,7 +91,7 @@ static void a_record_is_bounded_and_what_it_omits_is_not_called_new(void **state
     memset(letters, 'f', sizeof letters - 1);
     run(&a, &m, letters);
     assert_int_equal(json_get_i64(m.record, "failed", 0), 5000);
-    assert_true(json_text(&a, m.record).n < 17000);
+    assert_true(json_text(&a, m.record).n < 26000); /* Names and messages have 24 KiB. */
     const char *report = run(&a, &m, letters);
     assert_non_null(strstr(report, "c4999: a"));
     assert_null(strstr(report, "Newly"));
