@@ -169,6 +169,22 @@ def test_vendored_archives_are_verified_and_replaced(site, kind):
     assert "delete this copy" in site.refusal()
 
 
+def test_the_current_directory_adds_nothing_to_a_locked_dependency(site):
+    site.depend(site.sources["git"])
+    site.controls()
+    site.check.write(f"d@{site.first[:12]}/libraries/a.rb", "raise 'not verified'")
+    assert site.controls() == ["one"]
+
+
+def test_a_damaged_lock_stops_only_what_is_fetched(site):
+    site.check.write("p/inspec.lock", "<<<<<<< HEAD\ndepends: []\n")
+    site.depend("path: ../www/d")
+    assert site.controls() == ["one"]
+    site.depend(site.sources["git"])
+    done = site.check.run("exec", "p")
+    assert done.returncode == 102 and "inspec.lock: line 2" in done.stderr
+
+
 def test_dependencies_of_dependencies_are_locked_and_fetched_once(site):
     site.depend(site.sources["url"], "middle")
     shutil.make_archive(site.dir / "www/middle", "zip", site.dir / "middle")

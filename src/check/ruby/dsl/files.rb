@@ -4,6 +4,7 @@ module Stead
     DEPTH_MAX = 32 # A symbolic link to a parent would otherwise be followed without end.
     ESSENTIAL = %r{/(?:controls|libraries)(?:/|\z)|\.rb\z|/inspec\.\w+\z}.freeze # These paths decide which tests run.
 
+    @archives = []
     @unpacked = {}
     @listings = {} # These are the names in each directory of an archive.
 
@@ -32,6 +33,7 @@ module Stead
         raise FileError, 'a path in the archive leads out of it' unless files.keys.all? { |name| name.start_with?("#{path}/") }
 
         files = files.to_h { |name, content| [name, content.is_a?(String) ? content : follow(files, name, content.last)] }.compact
+        @archives << "#{path}/"
         @unpacked.merge!(files)
         files.each_key { |name| enter(name, path) }
         metadata = files.keys.select { |name| name.end_with?('/inspec.yml') }.min_by(&:size)
@@ -47,15 +49,15 @@ module Stead
       end
 
       def file?(path)
-        @unpacked.key?(path) || (File.exist?(path) && !directory?(path))
+        @unpacked.key?(path) || (on_disk?(path) && File.exist?(path) && !directory?(path))
       end
 
       def directory?(path)
-        File.directory?(path) || @listings.key?(path)
+        @listings.key?(path) || (on_disk?(path) && File.directory?(path))
       end
 
       def read(path)
-        @unpacked[path]&.dup || Stead.read_file(path)
+        @unpacked[path]&.dup || (on_disk?(path) ? Stead.read_file(path) : raise(FileError, "#{path} is not in its archive"))
       end
 
       # Returns the text without a byte order mark and with plain line ends.
@@ -100,6 +102,9 @@ module Stead
       end
 
       private
+
+      # A real directory with the name of a fetched archive must add nothing to what was verified.
+      def on_disk?(path) = @archives.none? { |prefix| path.start_with?(prefix) }
 
       # Only a link to a file of the archive is followed. Any other is left out, unless tests could go missing with it.
       def follow(files, name, target)

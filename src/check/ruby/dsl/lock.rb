@@ -44,14 +44,18 @@ module Stead
 
     def initialize(directory)
       @directory = directory
-      @records = ProfileLock.read(directory) unless Stead.options['overwrite']
       @archives = {}
+      @records = ProfileLock.read(directory) unless Stead.options['overwrite']
+    rescue ProfileError => e
+      @unreadable = e # A dependency with only a path needs no lock.
     end
 
     # Returns a dependency's path and its new record. `locked` is its record so far, or nil. `directories` begin with that
     # of the profile which has the entry.
     def resolve(entry, locked, directories)
       source = ProfileSource.of(entry)
+      raise @unreadable if @unreadable && source
+
       check_declaration(source, locked) if source && locked&.key?('declared')
       local(entry, directories.first) || vendored(entry, source, locked, directories) || fetched(entry, source, locked, directories.first)
     rescue FileError => e
