@@ -1,5 +1,7 @@
 #include "runner/flags.h"
 
+#include <sys/prctl.h>
+
 #include "base/clock.h"
 #include "base/file.h"
 #include "cli/ask.h"
@@ -77,6 +79,7 @@ int target_flags_read_password(struct target_flags *c, char **argv, struct err *
     if (r < 0 || !c->sudo_password)
         return r;
     c->sudo = true;
+    (void)prctl(PR_SET_DUMPABLE, 0);
     if (!*c->sudo_password || strlen(c->sudo_password) > PASSWORD_MAX ||
         strpbrk(c->sudo_password, "\r\n"))
         return err_say(e, ERR_USAGE, "sudo's password has to be one line of 1 to %d bytes",

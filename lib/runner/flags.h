@@ -61,8 +61,8 @@ struct target_flags {
 int target_flags_check(const struct target_flags *c, struct err *e);
 
 /* Sets c->sudo_password from its flag, its file, the terminal or, with --sudo, the environment. It
- * is erased from main's argv and from the environment, so that no child has it there. Returns 0,
- * ERR_USAGE or a negated errno. */
+ * is erased from main's argv and from the environment, so that no child has it there, and the
+ * process writes no core file from then on. Returns 0, ERR_USAGE or a negated errno. */
 int target_flags_read_password(struct target_flags *c, char **argv, struct err *e);
 
 /* Adds the targets of --targets-file to c->targets, or local:// if none is named, and checks the

@@ -61,6 +61,13 @@ def test_only_sudo_gets_the_password(host, target, before, flags):
     assert attempts(host) == [PASSWORD] and PASSWORD not in output
 
 
+def test_neither_a_profile_nor_a_core_file_gets_the_password(host):
+    """The kernel gives root the files in /proc of a process that may not dump its core."""
+    host.write("/mnt/look.rb", """describe(Stead.options.inspect) { it { should_not match /esame/ } }
+        describe(file("#{File.realpath('/proc/self')}/mem")) { its('owner') { should_not eq 'ann' } }""")
+    assert "2 successful" in host.output(f"{AS_ANN} stead-check exec look.rb --strict --sudo-password-file password")
+
+
 def test_a_terminal_is_asked_once_for_all_targets(host):
     host.write("/mnt/screen", "")
     host.output(f"""{{ until grep -q 'Password for sudo' screen; do sleep 0.01; done; cat password; }} |

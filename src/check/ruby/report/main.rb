@@ -10,6 +10,7 @@ module Stead
 
     class << self
       def prepare(words, options, targets)
+        options['sudo-password']&.clear # Profiles can read the options.
         Stead.options = options
         @targets = targets
         @outcomes = targets.map { |target| Outcome.new(target, nil, 'its result was lost') }
