@@ -26,9 +26,18 @@ UNPROVEN = [
     "describe('text') { text = file('/nope').content; it { expect(text).not_to eq 'x' } }",
     "describe('text') { subject { file('/nope').content.to_s.lines.count }; it { should eq 0 } }",
     f"describe.one {{ {MISSING}; describe(1) {{ it {{ should eq 2 }} }} }}",
+    "describe(command('cat /nope 2>&1')) { its('stdout') { should_not match /secret/ } }",
+    "describe(command('echo a; kill -9 $$')) { its('stdout') { should_not match /secret/ } }",
+    "describe(command('nope')) { its('stderr') { should_not match /secret/ } }",
+    "describe(ini(content: command('cat /nope').stdout)) { its('key') { should_not eq 1 } }",
+    "conf = parse_config_file('/nope'); 2.times { describe('key') { it { expect(conf.params['key']).to be_nil } } }",
+    "describe(user('nope')) { its('maxdays') { should_not eq 1 } }",
+    "describe(bond('nope')) { its('mode') { should_not eq 'x' }; its('interfaces') { should_not cmp 'x' } }",
+    "describe('two') { it { expect(file('/nope').content).not_to eq 'x'; expect(file('/other')).not_to exist } }",
 ]
 PROVEN = [
     "describe(file('/nope')) { it { should_not exist } }",
+    "describe('gone') { subject { file('/nope') }; it { should_not exist }; its('mode') { should be_nil } }",
     "describe(file('/nope').exist?) { it { should eq false } }",
     "describe(directory('/nope')) { it { should_not be_writable }; it { should_not exist } }",
     "describe(package('nope')) { it { should_not be_installed } }",
@@ -55,6 +64,11 @@ def test_which_passes_are_unproven(check, flags, status):
 def test_a_value_outside_any_control_is_tracked(check):
     results = check.results("describe(file('/nope').content) { it { should be_nil } }\ndescribe(nil) { it { should be_nil } }")
     assert [result.get("unproven") for result in results] == ["/nope does not exist", None]
+
+
+def test_an_expected_absence_excuses_no_other_subject(check):
+    results = check.results(f"describe(file('/other')) {{ it {{ should_not exist }}; {MISSING} }}")
+    assert [result.get("unproven") for result in results] == [None, "/nope does not exist"]
 
 
 def test_a_sensitive_describe_hides_the_reason(check):

@@ -105,9 +105,10 @@ module Stead
     def run_group(group)
       return [Result.skipped(group.__text, "#{group.__text} has no test: its describe has no 'it'")] if group.__entries.empty?
 
-      results = group.__entries.flat_map { |entry| entry.is_a?(Class) ? run_group(entry) : [run_test(group, entry)] }
-      Unproven.acquit(results) if results.any? { |result| result['unproven'] == :absent }
-      results
+      results = group.__entries.map { |entry| entry.is_a?(Class) ? run_group(entry) : run_test(group, entry) }
+      own = results.grep(Hash) # An inner group may have another subject.
+      Unproven.acquit(own) if own.any? { |result| result['unproven'] == :absent }
+      results.flatten
     end
 
     def run_test(group, test)

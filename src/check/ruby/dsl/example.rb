@@ -176,7 +176,7 @@ module Stead
     end
 
     def subject
-      return __subject unless @__test.property
+      return @__whole_subject = __subject unless @__test.property
 
       @__values.fetch(:property) { @__values[:property] = __property(__subject, @__test.property) }
     end
@@ -252,7 +252,8 @@ module Stead
     end
 
     def __met(matcher, actual)
-      @__unproven = Unproven.expectation(matcher, actual, Variants.negated?, @__missing) || @__unproven
+      verdict = Unproven.expectation(matcher, actual, Variants.negated?, @__missing)
+      @__unproven = verdict if verdict == :absent ? actual.equal?(@__whole_subject || described_class) : verdict
       @__met = true
     end
 

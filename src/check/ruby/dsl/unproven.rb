@@ -29,7 +29,7 @@ module Stead
       # unless it was given a text to parse.
       def take(subject)
         @taken = true
-        @reason if @reason && (!subject.class.to_s.start_with?('Inspec::Resources::') || subject.class.name == 'parse_config')
+        @reason if @reason && (!subject.class.to_s.start_with?('Inspec::Resources::') || given_text?(subject))
       end
 
       # Judges an expectation that was met. It returns a reason, nil, or :absent if the subject is meant to be missing.
@@ -65,6 +65,11 @@ module Stead
       end
 
       private
+
+      def given_text?(subject)
+        subject.is_a?(Inspec::Resource) &&
+          (subject.class.name == 'parse_config' || subject.__arguments.grep(Hash).any? { |options| options[:content] })
+      end
 
       def blank?(value)
         case value

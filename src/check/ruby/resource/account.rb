@@ -29,7 +29,7 @@ module Inspec::Resources
     { mindays: 'min_days', maxdays: 'max_days', warndays: 'warn_days' }.each do |property, field|
       define_method(property) do
         days = shadow_entry[field].to_s
-        days.empty? ? -1 : days.to_i if exists?
+        days.empty? ? -1 : days.to_i if uid
       end
     end
     alias minimum_days_between_password_change mindays

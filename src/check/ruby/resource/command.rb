@@ -8,7 +8,7 @@ module Inspec::Resources
     FORBIDDEN = /^.*(Permission denied|Operation not permitted|(must|need to) be root).*$/
     # A search of the whole disk always meets processes that have just ended.
     OBSTACLE = %r{^(?!.*/proc/\d).*(No such file or directory|not found$|Permission denied|not permitted|be root|password is required).*}
-    NOT_RUN = [126, 127].freeze
+    UNFINISHED = (126..192).freeze # The program could not be run, or a signal has ended it.
 
     attr_reader :command
 
@@ -38,11 +38,15 @@ module Inspec::Resources
 
     def exit_status
       check_syntax
-      record_obstacle(NOT_RUN.include?(result.exit_status)) unless result.exit_status.zero?
+      record_obstacle unless result.exit_status.zero?
       result.exit_status
     end
 
-    def stderr() = result.stderr
+    def stderr
+      record_obstacle if UNFINISHED.cover?(result.exit_status)
+      result.stderr
+    end
+
     def exist?() = !@command.empty? && !Stead::Target.which(@command).nil?
     def to_s() = "Command: `#{redacted}`"
     def resource_id() = to_s
@@ -52,9 +56,10 @@ module Inspec::Resources
     def invocation() = { argv: [*Stead::Target.shell, @command] }
 
     # With errors sent to /dev/null only the status is left. Searches exit with 1 if they find nothing, and with more for errors.
-    def record_obstacle(failed)
-      line = OBSTACLE.__match(stderr) unless stderr.empty?
-      return unless line || failed
+    def record_obstacle(failed = false)
+      errors = result.exit_status != 0 && @command.include?('2>&1') ? "#{result.stderr}\n#{result.stdout}" : result.stderr
+      line = OBSTACLE.__match(errors) unless errors.empty?
+      return unless line || failed || UNFINISHED.cover?(result.exit_status)
 
       cause = ": #{Stead.shorten(line[0])}" if line && !@options[:redact_regex]
       Stead::Unproven.record("The command exited with status #{result.exit_status}#{cause}")

@@ -11,7 +11,7 @@ module Inspec::Resources
     end
 
     def content
-      Stead::Target.read(@path)
+      Stead::Target.read(@path) || Stead.missing("#{@path} does not exist")
     end
 
     def params(*keys)
@@ -22,7 +22,6 @@ module Inspec::Resources
     def setting_named(key)
       line = parsed_config.lines[key]
       Stead.note("#{key} is set in #{@path}:#{line}", on_failure: true) if @path && line
-      Stead.missing("#{@path} does not exist") if @path && !line && !content
       parsed_config.params[key] || Stead::Variants.unset(@path, key, default_of(key))
     end
 
@@ -36,8 +35,9 @@ module Inspec::Resources
     # A subclass for a program with defaults of its own returns that of the key, or nil if it is not known.
     def default_of(_key) = :nothing
 
+    # A missing file is looked for each time, so that each test learns of it.
     def parsed_config
-      @parsed_config ||= SimpleConfig.new(content, config_syntax)
+      @parsed_config || content.then { |text| SimpleConfig.new(text, config_syntax).tap { |parsed| @parsed_config = parsed if text } }
     end
   end
 

@@ -63,10 +63,11 @@ module Inspec::Resources
       @name = name.to_s
     end
 
-    def exist?() = !interfaces.nil?
+    def exist?() = !members.nil?
     alias exists? exist?
-    def interfaces() = Stead::Target.find('list', path: "/sys/class/net/#{@name}/brif")&.fetch('names')
-    def has_interface?(name) = Array(interfaces || Stead.missing("There is no #{self}")).include?(name)
+    def members() = Stead::Target.find('list', path: "/sys/class/net/#{@name}/brif")&.fetch('names')
+    def interfaces() = members || Stead.missing("There is no #{self}")
+    def has_interface?(name) = Array(interfaces).include?(name)
     def resource_id() = @name
     def to_s() = "Bridge #{@name}"
   end
@@ -76,8 +77,8 @@ module Inspec::Resources
 
     def content() = Stead::Target.read_proc("/proc/net/bonding/#{@name}")
     def params() = SimpleConfig.new(content, assignment_regex: /^\s*(.*?): *(.*?)\s*$/, multiple_values: true).params
-    def interfaces() = content && params.fetch('Slave Interface', [])
-    def mode() = params.dig('Bonding Mode', 0)
+    def members() = content && params.fetch('Slave Interface', [])
+    def mode() = interfaces && params.dig('Bonding Mode', 0)
     def to_s() = "Bond #{@name}"
   end
 
