@@ -162,8 +162,10 @@ service_kill() {
 }
 # A kill is over at once, and a restart is what it tests.
 service_is_killed() {
-    [ "$(show InvocationID "$1") $(show SubState "$1")" != "$2 running" ] || fail "$1 still runs after SIGKILL"
-    echo "the killed run of $1 has ended, and its state is now $(show SubState "$1")"
+    state=$(show SubState "$1")
+    unit_remember "$@"
+    [ "$run $state" != "$2 running" ] || fail "$1 still runs after SIGKILL"
+    echo "the killed run of $1 has ended, and its state is now $state"
 }
 service_freeze() { systemctl kill -s STOP -- "$1"; }
 service_is_frozen() { soon is_frozen "$2" || fail "process $2 of $1 runs or has ended"; echo "process $2 of $1 is frozen"; }

@@ -17,6 +17,20 @@ def test_every_script_of_a_fault_is_defined():
     assert {"disk_free", "etcd_is_leader", "units_after"} <= named <= defined
 
 
+@pytest.mark.parametrize("run, state, status", [("new", "running", 0), ("old", "failed", 0), ("old", "running", 1), ("", "", 1)])
+def test_a_kill_is_seen_only_if_systemd_tells_of_it(run, state, status):
+    stand_in = f'show() {{ case $1 in SubState) echo {state} ;; *) echo {run} ;; esac | grep .; }}\n'
+    assert subprocess.run(["sh", "-euc", (SOURCES / "faults.sh").read_text() + stand_in + "service_is_killed db old"]).returncode == status
+
+
+@pytest.mark.parametrize("machine, status", [("c", 0), ("10.0.0.3", 0), ("ssh://root@10.0.0.3", 0), ("b", 9)])
+def test_the_node_of_a_server_that_is_cut_off_is_found_by_name_or_address(machine, status):
+    script = re.search(r"notices it.*?- \|\n(.*?)- sh\n", (SOURCES / "drills/server-cut-off.yaml").read_text(), re.DOTALL)[1]
+    stand_ins = """systemctl() { :; }; sleep() { exit 9; }
+        stead() { printf '%s <none> 1d v1.34.3 %s <none> Debian\\n' 'b Ready' 10.0.0.2 'c NotReady' 10.0.0.3; }\n"""
+    assert subprocess.run(["sh", "-c", stand_ins + script, "sh", machine]).returncode == status
+
+
 # The clock is the file `boot`. No program that could set the real one is called, and the right to do so is dropped.
 STAND_INS = """
 clock_owner=owner

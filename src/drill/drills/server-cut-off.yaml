@@ -66,7 +66,8 @@ method:
         - -c
         - |
           systemctl -q is-enabled stead-kube-apiserver || exec echo Kubernetes is off
-          until stead kubectl --request-timeout=5s get node "$1" | grep NotReady; do sleep 2; done
+          until stead kubectl --request-timeout=5s get nodes -o wide |
+            awk -v m="$1" '{ sub(".*[/@]", "", m) } $1 == m || $6 == m' | grep NotReady; do sleep 2; done
         - sh
         - ${machine}
       timeout: 3m
