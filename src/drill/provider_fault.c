@@ -34,9 +34,12 @@ struct fault {
     const struct json *units; /* What units_before has printed, or NULL without systemd. */
     pthread_t observer;       /* It runs until observer_fd is written, unless that is -1. */
     int observer_fd;
-    bool to_observe; /* It was seen in effect, and is yet to be observed before its undo. */
-    bool reported;   /* Its undo is in the journal. */
-    bool units_down; /* After the undo, some of them are down or could not be compared. */
+    bool to_observe;     /* It was seen in effect, and is yet to be observed before its undo. */
+    bool unseen;         /* The last observation did not find it in effect. */
+    bool reported;       /* Its undo is in the journal. */
+    bool units_down;     /* After the undo, some of them are down or could not be compared. */
+    bool units_starting; /* systemd is still to start some of them. */
+    bool overdue;        /* Those count as down by now. */
 };
 
 struct search {
@@ -220,12 +223,10 @@ static void observe_before_undo(struct drill *d, struct fault *f, bool last_try)
     else if (remote_open(d->conf, &f->machine, &runner, &e) < 0)
         return;
     f->to_observe = false;
-    if (observe(d, runner, f, "before_undo", type->observe_last ?: type->observe, &e) == 0)
-        return;
-    drill_say(d, "  '%s' is not seen in effect on %s: %s", f->activity->name, f->machine.name,
-              e.msg);
-    if (!json_get_bool(f->activity->settings, "may_end", false))
-        d->no_effect = true;
+    f->unseen = observe(d, runner, f, "before_undo", type->observe_last ?: type->observe, &e) < 0;
+    if (f->unseen)
+        drill_say(d, "  '%s' is not seen in effect on %s: %s", f->activity->name, f->machine.name,
+                  e.msg);
 }
 
 /* A fault that lasts its whole duration has to be observed before the machine undoes it. */
@@ -343,6 +344,10 @@ static int compare_units(struct drill *d, struct arena *a, const struct fault *f
     if (lines->first->text.n)
         return err_say(e, ERR_CONFIG, "units that ran before are down: %s",
                        document_text(a, lines->first));
+    if (lines->last->text.n && f->overdue)
+        return err_say(e, ERR_DEADLINE,
+                       "units that ran before have not started within --recovery-timeout: %s",
+                       document_text(a, lines->last));
     *ret_waiting = document_text(a, lines->last);
     return 0;
 }
@@ -355,6 +360,7 @@ static void report_undo(struct drill *d, struct arena *a, struct fault *f)
     struct err e = {0};
     const bool down = f->units && !has_undo_failed(f) && compare_units(d, a, f, &waiting, &e) < 0;
 
+    f->units_starting = *waiting;
     if (f->reported && !down && !f->units_down)
         return;
     if (f->units_down)
@@ -408,8 +414,14 @@ static size_t count_faults(const struct drill *d)
 
 static void observe_one(void *ctx, size_t i)
 {
-    stop_observer(fault_at(ctx, i));
-    observe_before_undo(ctx, fault_at(ctx, i), false);
+    struct fault *f = fault_at(ctx, i);
+
+    stop_observer(f);
+    /* A count of packets may have risen since the observer read it. */
+    if (f->unseen && f->activity->fault->observe_last &&
+        clock_wall_ns(&clock_system) < f->deadline_ns)
+        f->to_observe = true;
+    observe_before_undo(ctx, f, false);
 }
 
 static void undo_one(void *ctx, size_t i)
@@ -419,6 +431,8 @@ static void undo_one(void *ctx, size_t i)
 
     /* Another fault, which is now being undone, may have kept us from this machine. */
     observe_before_undo(d, f, true);
+    if (f->unseen && !json_get_bool(f->activity->settings, "may_end", false))
+        d->no_effect = true;
     f->undo_result = remote_fire(d->conf, &f->machine, slice_str(f->id), &f->undo_error);
     f->end_ns = clock_wall_ns(&clock_system);
 }
@@ -460,10 +474,26 @@ int provider_undo(struct drill *d, UNUSED struct arena *a, const struct activity
     return r;
 }
 
+/* A unit that fails at each start is always about to be started, so that is not enough in the end.
+ */
+static void await_units(void *ctx, size_t i)
+{
+    struct drill *d = ctx;
+    struct fault *f = fault_at(d, i);
+    const uint64_t end_ns = clock_mono_ns(&clock_system) + d->conf->recovery_ns;
+
+    report_one(d, i);
+    while (f->units_starting && d->conf->recovery_ns && d->status == DRILL_COMPLETED &&
+           drill_wait(d, MIN(d->conf->frequency_ns, d->conf->recovery_ns), -1)) {
+        f->overdue = clock_mono_ns(&clock_system) >= end_ns;
+        report_one(d, i);
+    }
+}
+
 void faults_finish(struct drill *d)
 {
     d->faults = take_ptr(&d->ended);
-    remote_in_parallel(count_faults(d), report_one, d);
+    remote_in_parallel(count_faults(d), await_units, d);
     while (d->faults) {
         cleanup_free struct fault *f = d->faults;
 

@@ -161,6 +161,33 @@ def test_a_fault_that_lasts_its_duration_is_observed_before_that_ends(box):
     assert box.journal["stead"]["faults"][0]["before_undo"]["in_effect"]
 
 
+@needs_nft
+@pytest.mark.slow
+def test_a_packet_counts_until_the_undo_even_shortly_before_the_deadline(box):
+    add_link(box)
+    late = shell("send", "until grep -q 'in_effect.: *false' journal.json; do sleep 0.1; done; ! bash -c 'echo >/dev/udp/10.9.0.2/9'")
+    assert "packets dropped: 1" in box.run(experiment(fault("cut-link", 12, machine="local://", peers="10.9.0.2"), late, **HERE))
+
+
+# After the file `starting` is made, db.service is about to start for as many looks as that has lines.
+SYSTEMCTL = """#!/bin/sh
+case $* in
+list-units*) [ -s /run/starting ] || echo db.service ;;
+*Id,*) echo Id=db.service ;;
+*ActiveState*) echo activating; sed -i 1d /run/starting ;;
+esac
+"""
+
+
+@pytest.mark.parametrize("looks, timeout, outcome", [(3, 60, "passed"), (999, 0.1, "units-down"), (999, 0, "passed")])
+def test_a_unit_that_systemd_restarts_has_to_be_back_in_time(box, looks, timeout, outcome):
+    box.write(SYSTEMCTL, "systemctl")
+    box.sh("mkdir -p /run/systemd/system; mount -t tmpfs none /usr/local/sbin && install systemctl /usr/local/sbin")
+    box.run(experiment(fault("fill-disk", size="64K", **FILL), shell("crash", f"seq {looks} >/run/starting"), **HERE),
+            f"--recovery-timeout={timeout}", "--hypothesis-frequency=0.1", status=None, PATH=f"/usr/local/sbin:{box.env['PATH']}")
+    assert box.journal["stead"]["outcome"] == outcome
+
+
 def test_a_fault_that_may_end_has_to_be_seen_only_once(box):
     box.run(experiment(fault("fill-disk", may_end=True, **FILL), shell("mend", "rm /run/.stead_drill_*"), **HERE))
     [entry] = box.journal["stead"]["faults"]

@@ -161,7 +161,7 @@ def test_the_units_are_compared_after_the_undo(world):
     said = run(world, fill, on_b("systemctl stop app"), step("undo"), on_b("systemctl start app"))
     assert "are down: app.service" in said and journal(world)["stead"]["faults"][0]["state"] == "undone"
     assert "are down: app.service" in run(world, fill, step("undo"), on_b("systemctl stop app"), status=1)
-    assert "still to start db.service" in run(world, fill, on_b("systemctl kill db"))
+    assert "still to start db.service" in run(world, fill, on_b("systemctl kill db"), flags="--recovery-timeout=1", status=1)
     start_units(world, other="[Service]\nWatchdogSec=5\nLimitCORE=0\nNotifyAccess=all\nExecStart=\n"
                              "ExecStart=sh -c 'while sleep 0.2; do systemd-notify WATCHDOG=1; done'")
     run(world, fault("freeze", machine="b", service="other", may_end=True), on_b("until systemctl -q is-failed other; do sleep 0.2; done"))
