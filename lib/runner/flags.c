@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/utf8.h"
 #include "cli/ask.h"
 
 #define TARGETS_FILE_MAX  ((size_t)1 << 20) /* This holds some tens of thousands of names. */
@@ -31,7 +32,9 @@ static int read_password_file(struct target_flags *c, struct err *e)
     const int r = file_read(AT_FDCWD, c->sudo_password_file, &text);
     if (r < 0 || !buf_cstr(&text))
         return err_set(e, r < 0 && r != -ENOBUFS ? r : -EFBIG, "read %s", c->sudo_password_file);
-    const struct slice line = slice_trim(buf_slice(&text), "\r\n");
+    const struct slice line = slice_trim(utf8_skip_mark(buf_slice(&text)), "\r\n");
+    if (memchr(line.p, 0, line.n))
+        return err_say(e, ERR_USAGE, "%s has a NUL byte; save it as UTF-8", c->sudo_password_file);
     c->sudo_password = xasprintf("%.*s", (int)line.n, (const char *)line.p);
     return 0;
 }

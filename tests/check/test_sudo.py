@@ -34,6 +34,7 @@ def host():
         made.mock("verify", 'given=$(tr -d "\\0"); echo "$given" >>/mnt/attempts; [ "$given" = "$(cat /mnt/password)" ]')
         made.write("/mnt/attempts", "", 0o666)
         made.write("/mnt/password", PASSWORD + "\n")
+        made.write("/mnt/notepad", f"\ufeff{PASSWORD}\r\n")
         made.write("/mnt/root.rb", PROFILE)
         made.write("/etc/ssh/sshd_config", f"HostKey /etc/ssh/key\nStrictModes no\nSetEnv PATH=/var/cache:/usr/bin\n{PROGRAM_PATHS}")
         made.write("/etc/ssh/ssh_config", "IdentityFile /etc/ssh/client\nKexAlgorithms curve25519-sha256\n")
@@ -53,7 +54,7 @@ def attempts(host):
 
 
 @pytest.mark.parametrize("target, before, flags", [
-    *((target, "", "--sudo-password-file password") for target in TARGETS),
+    *((target, "", "--sudo-password-file password") for target in TARGETS), (TARGETS[0], "", "--sudo-password-file notepad"),
     (TARGETS[1], 'STEAD_SUDO_PASSWORD="$(cat password)"', "--sudo"),
     (TARGETS[0], "", '--sudo-password "$(cat password)"'), (TARGETS[1], "", '--sudo --sudo-password="$(cat password)"')])
 def test_only_sudo_gets_the_password(host, target, before, flags):
@@ -102,8 +103,9 @@ def test_apply_passes_the_password_on_to_its_profile(host):
 @pytest.mark.parametrize("flags, reason", [
     ("--sudo-password", "no terminal"), ("--sudo-password-file none", "read none"), ("--sudo-password-file /dev/null", "one line"),
     ("--sudo-password-file two", "one line"), ("--sudo-password=a --sudo-password-file two", "exclude"),
-    ("--sudo-password a --no-sudo", "exclude")])
+    ("--sudo-password a --no-sudo", "exclude"), ("--sudo-password-file wide", "UTF-8")])
 def test_a_password_that_cannot_be_used_is_refused(check, flags, reason):
+    check.write("wide", "ab".encode("utf-16"))
     check.write("two", "a\nb\n")
     done = check.run("detect", *flags.split())
     assert done.returncode == 1 and reason in done.stderr
