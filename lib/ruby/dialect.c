@@ -196,6 +196,35 @@ static int translate_class(struct translation *t)
     return translate_compound_class(t, 1);
 }
 
+/* Translates a dot, a class or a set such as \w. Ruby lets a quantifier follow another, as in \s+*,
+ * where PCRE2 needs a group. After anything else PCRE2 refuses the second one. */
+static int translate_set(struct translation *t, bool grouped)
+{
+    struct slice start = t->rest;
+    size_t written = t->out->n;
+    int r = 0;
+
+    put(t, grouped ? "(?:" : "");
+    if (peek(t, 0) == '[')
+        r = translate_class(t);
+    else if (peek(t, 0) == '.')
+        copy(t, 1);
+    else
+        translate_escape(t, false);
+
+    size_t quantifier = is_one_of(peek(t, 1), "?+") ? 2 : 1;
+    if (r < 0 || span(t, 0, "*+?") <= quantifier)
+        return r;
+    if (!grouped) {
+        t->rest = start;
+        t->out->n = written;
+        return translate_set(t, true);
+    }
+    copy(t, quantifier);
+    put(t, ")");
+    return 0;
+}
+
 static void end_implicit_groups(struct translation *t)
 {
     for (; t->implicit & 1; t->implicit >>= 1)
@@ -264,10 +293,10 @@ int dialect_translate(struct slice source, bool extended, struct buf *out,
             end_implicit_groups(&t);
             t.implicit >>= 1;
         }
-        if (c == '\\')
+        if (c == '.' || c == '[' || at_set(&t))
+            r = translate_set(&t, false);
+        else if (c == '\\')
             translate_escape(&t, false);
-        else if (c == '[')
-            r = translate_class(&t);
         else if (c == '(')
             translate_group(&t, t.rest.n == source.n);
         else if (c == '{')
