@@ -16,6 +16,8 @@ VALUES = [
      r""".parse_comment_line("a #b\nc", comment_char: '#', standalone_comments: alone) }""", "[['a ', 4], ['a #b', 4]]"),
     ("%w[file directory].map { |type| Object.new.extend(FindFiles).find_files(Dir.pwd + '/*.rb', type: type).size }", "[1, 0]"),
     ("%w[12 1a].map { |text| Object.new.extend(Converter).convert_to_i(text) }", "[12, '1a']"),
+    ("http('ann:secret@localhost:81/a').resource_id", "'http://ann:REDACTED@localhost:81/a'"),
+    ("yaml(content: 'map: 1').then { |document| [document.map, document.map { |key, _| key }] }", "[1, ['map']]"),
     ("inspec.local_transport?", "true"),
     ("%w[00777 00000].map { |limit| file('test.rb').more_permissive_than?(limit) }", "[false, true]"),
     ("Class.new(Hashie::Mash) { disable_warnings }.new(a: 1).a", "1"),
@@ -45,6 +47,10 @@ def test_values(check):
     ("describe(Hashie::Mash.new(a: 1)) { it { should include(:a) }; it { should_not include(a: 1) } }", "passed failed"),
     ("describe(Hashie::Mash.new(a: 1)) { it { should_not be_misspelt } }", "failed"),
     ("describe(0) { it { 1.should eq 1 }; it { 1.should == 2 }; it { nil.should_not be_nil } }", "passed failed failed"),
+    ("describe(1) { it { expect(1).should_not eq 2 }; it { expect(1).should_not eq 1 }; it { cmp 2 } }", "passed failed error"),
+    ("describe(file('test.rb')) { it { should_not match /^x/ }; it { should_not match /^d/ } }", "passed failed"),
+    ("describe(Class.new(Array) { def include?(n) = n == 1 }.new) { it { should include 1 }; it { should_not include 1 } }",
+     "passed failed"),
     ("control('a') { 1.should eq 1 }", "error"),
     ("control('a') { expect(1).to eq 1; expect([]).not_to be_empty }", "passed failed"),
     ("shared_examples('over') { |n| it { should be > n } }\ndescribe(2) { include_examples 'over', 1; it_behaves_like 'over', 2 }",
@@ -107,12 +113,13 @@ def test_runlevels(check):
 
 
 def test_what_programs_report(check):
-    check.write("bin/auditctl", "#!/bin/sh\nfor a in b32 b64; do echo -a always,exit -F arch=$a -S chmod; done").chmod(0o755)
+    check.write("bin/auditctl", "#!/bin/sh\nfor a in b32 b64; do echo -a always,exit -F arch=$a -S chmod -F perm=x; done").chmod(0o755)
     check.write("bin/firewall-cmd", '#!/bin/sh\n[ "$*" = "--permanent --service=ssh --get-ports" ] && echo 22/tcp').chmod(0o755)
     assert check.statuses("""
         describe(auditd_rules.syscall('chmod').action) { it { should eq ['always'] } }
+        describe(%w[x w].map { |letter| auditd_rules.syscall('chmod').perm(letter).list }) { it { should eq [['exit'], []] } }
         describe(firewalld.service_ports_enabled_in_zone('ssh', 'public')) { it { should eq ['22/tcp'] } }
-        """, env={"PATH": str(check.directory / "bin")}) == ["passed"] * 2
+        """, env={"PATH": str(check.directory / "bin")}) == ["passed"] * 3
 
 
 @pytest.mark.parametrize("need", ["require 'parslet'", "Parslet::Parser"])

@@ -90,7 +90,7 @@ MISTAKES = [
     ("describe thing do its('sise') { should_not eq 1 } end", "has no property 'sise'; did you mean 'size'?"),
     ("describe thing do its('size.nope') { should_not eq 1 } end", "nope"),
     ("describe thing do it { shuold exist } end", "did you mean 'should'?"),
-    ("describe thing do it { exist } end", "asserts nothing"),
+    ("describe thing do it { be_nil } end", "asserts nothing"),
     ("describe thing do it { } end", "asserts nothing"),
     ("describe thing do it 'works' end", "asserts nothing"),
     ("describe thing do should exist end", "exist"),

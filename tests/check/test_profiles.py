@@ -60,7 +60,7 @@ def test_describe_one_reports_what_passes_or_everything(check):
         control('typo') {{ describe.one {{ {PASSES}; describe(1) {{ it {{ should eqq 1 }} }} }} }}
     """)
     assert statuses(check.controls("test.rb")) == {
-        "some": ["passed"], "none": ["failed"] * 2, "skip": ["failed", "skipped"], "typo": ["passed", "failed"]}
+        "some": ["passed"], "none": ["failed"] * 2, "skip": ["failed", "skipped"], "typo": ["passed"]}
     assert check.statuses(f"describe.one {{ {FAILS}; {PASSES} }}") == ["passed"]
 
 

@@ -244,7 +244,7 @@ def test_ports(host):
     host.cannot_know("port(8080) | processes | include 'x'", "Only root", prefix=AS_ANN)
 
 
-@pytest.mark.parametrize("base", ["http://localhost:8080", "https://localhost:8443"])
+@pytest.mark.parametrize("base", ["http://localhost:8080", "localhost:8080", "https://localhost:8443"])
 def test_http(host, base):
     if base.startswith("https") and not shutil.which("curl"):
         pytest.skip("curl is not installed")

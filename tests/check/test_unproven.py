@@ -7,6 +7,11 @@ import pytest
 MISSING = "describe(file('/nope')) { its('content') { should_not match /x/ } }"
 UNPROVEN = [
     MISSING,
+    "describe(1) { it { cmp 1 } }",
+    "describe(file('/nope')) { it { should_not match /x/ } }",
+    "describe.one { describe(1) { it { should eq 1 } }; describe(1) { it { should eqq 1 } } }",
+    "describe(command('find . -nope')) { its('stdout') { should be_empty } }",
+    "describe(command('ls --nope | sort').stdout.lines) { it { should be_empty } }",
     "describe(file('/nope')) { it { should_not be_more_permissive_than('0600') }; its('owner') { should cmp != 'x' } }",
     "describe(directory('/nope')) { it { should_not be_writable.by('others') }; its('mode') { should be_nil } }",
     "describe(file('/')) { its('content') { should_not match /x/ } }",
@@ -45,7 +50,9 @@ PROVEN = [
     "describe(file('/etc/passwd')) { its('content') { should_not match /^nope/ } }",
     "describe(command('grep ^nope /etc/passwd')) { its('stdout') { should eq '' }; its('exit_status') { should_not eq 0 } }",
     "describe(command('cat /etc/passwd /nope')) { its('stdout') { should match /root/ } }",
-    "describe(['/nope'].select { |path| file(path).file? }) { it { should be_empty } }",
+    "describe(['/nope'].select { |path| file(path).file? || file(path).symlink? }) { it { should be_empty } }",
+    "describe(command('echo egrep: warning: old >&2; false')) { its('stdout') { should be_empty } }",
+    "describe(command('echo syntax is ok >&2')) { its('stdout') { should be_empty } }",
     "file('/nope').content; describe(file('/etc/passwd')) { its('suid') { should eq false } }",
     "describe(file('/nope').content || 'a') { it { should eq 'a' } }; describe(command('true').stdout) { it { should eq '' } }",
     f"describe.one {{ {MISSING}; describe(file('/nope')) {{ it {{ should_not exist }} }} }}",

@@ -135,7 +135,9 @@ module Stead
 
       Unproven.acquit(passing.flatten) if passing.any? { |results| results.none? { |result| result['unproven'] } }
       # A mistake in the profile is reported even though another alternative has passed.
-      passing.flatten + all.flatten.select { |result| [ProfileError.to_s, Inputs::Missing.to_s].include?(result['exception']) }
+      mistake = all.flatten.find { |result| [ProfileError.to_s, Inputs::Missing.to_s].include?(result['exception']) }
+      passing[0][0]['unproven'] ||= "Another alternative has a mistake: #{mistake['message']}" if mistake
+      passing.flatten
     end
   end
 end

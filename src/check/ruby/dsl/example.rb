@@ -17,6 +17,10 @@ module Stead
     end
     alias to_not not_to
 
+    # RSpec would test this object instead of its value.
+    alias should to
+    alias should_not not_to
+
     def method_missing(name, *)
       raise ProfileError, "expect(...) is followed by 'to' or 'not_to', not by '#{name}'"
     end
@@ -222,7 +226,8 @@ module Stead
       raise Skipped, @__test.skip_message if @__test.skip_message
 
       self.class.__hooks(:before).each { |hook| instance_exec(&hook) }
-      instance_exec(&@__test.block)
+      last = instance_exec(&@__test.block)
+      return if @__begun.zero? && __bare_matcher_holds?(last)
       raise ProfileError, "an 'expect' or 'should' of this test has no matcher" if @__begun > @__verified
       raise ProfileError, "this test asserts nothing: it needs 'should' or 'expect(...).to'" if @__verified.zero?
       raise ProfileError, "a 'rescue' has hidden that no expectation of this test was met" unless @__met
@@ -263,6 +268,14 @@ module Stead
     end
 
     private
+
+    # A test with only a matcher always passes in InSpec. It most likely lacks `should`, so it remains an error if that would fail.
+    def __bare_matcher_holds?(matcher)
+      return false unless matcher.is_a?(Matcher) && matcher.matches?(subject)
+
+      __describe_by(matcher, false)
+      @__unproven = "The matcher holds, but the test has no 'should'"
+    end
 
     def __description
       @__matcher.description

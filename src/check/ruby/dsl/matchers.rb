@@ -13,6 +13,7 @@ module Stead
     # In RSpec a pattern matches no list, number or resource, so that its negation would pass whatever they hold.
     def does_not_match?(actual)
       return !matches?(actual) unless @expected.is_a?(Regexp) || @expected.is_a?(String)
+      return does_not_match?(actual.content) if actual.class.name == 'file'
       raise ProfileError, "match needs a text; name a property of #{actual} with 'its'" if actual.is_a?(Inspec::Resource)
 
       found = [actual].flatten.any? { |item| matches?(item.is_a?(Numeric) ? item.to_s : item) }
@@ -66,11 +67,14 @@ module Stead
       @expected.flat_map { |item| item.is_a?(Hash) ? item.map { |key, value| { own[key] => value } } : [own[item]] }
     end
 
+    # A library's subclass of Array may have its own idea of what it includes.
+    def own_include?(item) = !@actual.instance_of?(Array) && !item.is_a?(Matcher) && @actual.include?(item)
+
     def found?(item)
       case @actual
       when String then item.is_a?(Regexp) ? item.match?(@actual) : @actual.include?(item)
       when Hash then @actual.any? { |key, value| item.is_a?(Hash) ? Matcher.fits?(item.first, [key, value]) : Matcher.fits?(item, key) }
-      when Array then @actual.any? { |member| Matcher.fits?(item, member) }
+      when Array then own_include?(item) || @actual.any? { |member| Matcher.fits?(item, member) }
       else @actual.include?(item)
       end
     end

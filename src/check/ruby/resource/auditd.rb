@@ -50,6 +50,11 @@ module Inspec::Resources
   class AuditDaemonRules < AuditDaemon
     name 'auditd_rules'
 
-    FilterTable.create.register_columns(FIELDS.zip(FIELDS), { style: :simple }).install_filter_methods_on_resource(self, :params)
+    # These further columns are the fields of auditctl's -F. A rule has a value only where it compares with "=".
+    COLUMNS = (FIELDS + %w[perm dir exe success filetype msgtype a0 a1 a2 a3 auid uid euid suid fsuid gid egid sgid fsgid]).freeze
+
+    FilterTable.create.register_columns(COLUMNS.zip(COLUMNS), { style: :simple }).install_filter_methods_on_resource(self, :params)
+
+    def params() = super.map { |row| Array(row['fields']).to_h { |field| field.partition('=').values_at(0, 2) }.merge(row) }
   end
 end

@@ -6,6 +6,8 @@ module Inspec::Resources
     NOT_FOUND = /^\S*sh: .*: (command )?not found$|^\S*bash: (line \d+: )?\S+: No such file or directory$/
     BAD_SYNTAX = /^(\S+): (?:-c: )?(?:(?:line )?\d+: )?((?:syntax error|bad substitution|unexpected EOF|set: illegal option).*)$/i
     FORBIDDEN = /^.*(Permission denied|Operation not permitted|(must|need to) be root).*$/
+    BAD_USAGE = /: (unknown|unrecognized|invalid|illegal) (option|predicate)/i
+    COMPLAINT = %r{^(?!.*(/proc/\d|warning)).+}i
     # A search of the whole disk always meets processes that have just ended.
     OBSTACLE = %r{^(?!.*/proc/\d).*(No such file or directory|not found$|Permission denied|not permitted|be root|password is required).*}
     UNFINISHED = (126..192).freeze # The program could not be run, or a signal has ended it.
@@ -32,7 +34,7 @@ module Inspec::Resources
         Stead::Target.unknown("The command printed nothing: #{@options[:redact_regex] ? 'it has failed' : cause}") if cause
         Stead.note("The command printed only to stderr, and exited with status #{exit_status}") unless stderr.empty?
       end
-      record_obstacle(result.stdout.empty? && result.exit_status > 1)
+      record_obstacle(result.stdout.empty? && gave_up?)
       result.stdout
     end
 
@@ -54,6 +56,9 @@ module Inspec::Resources
     private
 
     def invocation() = { argv: [*Stead::Target.shell, @command] }
+
+    # Many programs exit with 1 after an error, and a pipeline hides even that.
+    def gave_up?() = result.exit_status > 1 || result.stderr.match?(result.exit_status == 1 ? COMPLAINT : BAD_USAGE)
 
     # With errors sent to /dev/null only the status is left. Searches exit with 1 if they find nothing, and with more for errors.
     def record_obstacle(failed = false)

@@ -30,6 +30,9 @@ module Inspec::Resources
     def setting_named(key) = value([key])
     def resource_id() = @source[:path] || @source[:command] || format_name
 
+    # A call with a block, such as `each` or `select`, is no key.
+    def method_missing(name, *arguments, &block) = block ? params.__send__(name, *arguments, &block) : super
+
     def to_s
       "#{format_name} #{@source[:path] || (@source[:command] ? "from command: #{@source[:command]}" : 'content')}"
     end

@@ -40,7 +40,7 @@ module Inspec::Resources
     def mode?(wanted) = mode == (wanted.is_a?(String) ? wanted.to_i(8) : wanted)
     def owned_by?(name) = owner == name
     def grouped_into?(name) = group == name
-    def symlink?() = !shallow_link_path.nil?
+    def symlink?() = (Stead::Variants.in_test? || !Stead::Target.stat(path, false).nil?) && !shallow_link_path.nil?
     def shallow_link_path() = status(false)['link']
 
     def linked_to?(target)

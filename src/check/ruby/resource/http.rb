@@ -146,7 +146,7 @@ module Inspec::Resources
     end
 
     def initialize(url, options = {})
-      @url = url.to_s
+      @url = url.to_s.match?(%r{\A\w+:/}) ? url.to_s : "http://#{url}" # InSpec hands it to curl, which assumes this.
       self.__arguments = [resource_id] # Reports show these, and the options may hold credentials.
       @options = Stead::Target.options(options, OPTIONS)
     end
