@@ -128,8 +128,9 @@ int history_check_room(struct request *rq, struct slice name, const char **ret_r
     place_wait(rq->vault, false);
     if (r != -ENOSPC)
         return r;
-    *ret_refusal = "States and plans may fill only 70% of etcd's quota, and too little of that is "
-                   "left for an apply. Compact etcd, delete old versions, or raise the quota.";
+    *ret_refusal = "etcd's data and a second copy of vault's store may fill only 70% of etcd's "
+                   "quota, and too little of that is left for an apply. Compact etcd, delete old "
+                   "versions, or raise the quota.";
     return 0;
 }
 
