@@ -52,11 +52,15 @@ def test_a_fleets_machine_cannot_fill_etcd_through_vault(join):
         for name in "ab":
             c.must(c.write(f"auth/userpass/users/{name}", password="p", token_policies="stead-machines"))
         flooder = login("a").auth["client_token"]
+        wrap = {"X-Vault-Wrap-TTL": "1h"}
+        wrapped = c.write("sys/wrapping/wrap", by=flooder, headers=wrap, v="x").json["wrap_info"]["token"]
         for path, size in ("cubbyhole/x", 500_000), ("cubbyhole/x", 20_000), ("sys/wrapping/wrap", 1000):
-            responses = (c.write(path, by=flooder, headers={"X-Vault-Wrap-TTL": "1h"}, v="x" * size) for _ in range(5000))
+            responses = (c.write(path, by=flooder, headers=wrap, v="x" * size) for _ in range(5000))
             assert "no space" in next(r for r in responses if r.status == 500).errors[0]
-        assert any(login("a").status == 500 for _ in range(20))
         assert 0.6 < etcd.api.Status().dbSizeInUse / 64e6 < 0.8
         c.must(c.write("cubbyhole/x", by=login("b").auth["client_token"], v="x" * 500_000))
         c.must(c.write("kv/a", v="x" * 500_000))
+        # etcd's size goes up and down by some pages, so only now is it surely above the limit.
+        assert any(login("a").status == 500 for _ in range(20))
+        assert "no space" in c.raw("GET", "/v1/cubbyhole/response", None, wrap | {"X-Vault-Token": wrapped}).text
         c.must(c.write("auth/token/revoke-self", by=flooder))

@@ -8,6 +8,7 @@
 #include "vault/core/mount.h"
 #include "vault/core/names.h"
 #include "vault/core/token_data.h"
+#include "vault/token/token.h"
 
 /* An engine's type or "*", and a glob for the route's pattern, so no name that a client chooses can
  * match. The first row wins. Whether a change of a policy or role takes a right away cannot be
@@ -99,8 +100,10 @@ enum write_priority response_priority(const struct request *rq, enum write_prior
     const struct token *t = rq->token;
     const struct slice policy = SLICE_LIT(MACHINES_POLICY);
 
-    if (rq->resp.wrap && !auth) /* Any client can ask for a response to be stored so. */
-        priority = t ? WRITE_DATA : WRITE_BULK;
+    /* Any client can ask for a response to be stored so. A wrapping token gets the next one that
+     * way, and does not tell whose it is. */
+    if (rq->resp.wrap && !auth)
+        priority = t && !token_is_wrapping(t) ? WRITE_DATA : WRITE_BULK;
     if (priority == WRITE_ESSENTIAL || !store_dirty(rq->root.txn))
         return priority;
     if (t && names_has((struct names){t->policies, t->npolicies}, policy))
