@@ -18,6 +18,7 @@ struct tcp_proxy {
     size_t next;                              /* endpoint whose turn it is */
     uint8_t penalty[TCP_PROXY_ENDPOINTS_MAX]; /* of the last attempt */
     uint64_t penalty_until_ns[TCP_PROXY_ENDPOINTS_MAX];
+    uint64_t probing; /* It has a bit for each endpoint with a probe under way. */
     uint8_t in[READ_BYTES];
 };
 
@@ -42,6 +43,7 @@ struct pair {
     struct side client, server;
     unsigned holds; /* handles not yet closed, and a check under way */
     bool closing, server_open;
+    bool is_probe; /* It has no client, and only renews the penalty of one endpoint. */
     /* Until it is connected. */
     uint64_t tried;    /* a bit for each endpoint */
     uint64_t deferred; /* Likewise. An endpoint is left for a better one only once. */
@@ -85,6 +87,8 @@ static void pair_close(struct pair *c)
     if (c->closing)
         return;
     c->closing = true;
+    if (c->is_probe)
+        c->proxy->probing &= ~(1ULL << c->endpoint);
     lookup_cancel(take_ptr(&c->lookup));
     list_del(&c->link);
     uv_close((uv_handle_t *)&c->timer, on_timer_closed);
@@ -200,9 +204,15 @@ static void on_dial_timeout(uv_timer_t *t)
     attempt_failed(t->data, UV_ETIMEDOUT);
 }
 
-static uint8_t penalty_of(const struct tcp_proxy *p, size_t at)
+static bool has_old_penalty(const struct tcp_proxy *p, size_t at)
 {
-    return p->penalty_until_ns[at] > uv_now(p->loop) * NS_PER_MS ? p->penalty[at] : 0;
+    return p->penalty[at] && p->penalty_until_ns[at] <= uv_now(p->loop) * NS_PER_MS;
+}
+
+/* Lower is better. An old penalty ranks between a healthy endpoint and any recent penalty. */
+static unsigned rank_of(const struct tcp_proxy *p, size_t at)
+{
+    return has_old_penalty(p, at) ? 1 : 2U * p->penalty[at];
 }
 
 static void set_penalty(struct tcp_proxy *p, size_t at, uint8_t penalty)
@@ -211,8 +221,7 @@ static void set_penalty(struct tcp_proxy *p, size_t at, uint8_t penalty)
     p->penalty_until_ns[at] = uv_now(p->loop) * NS_PER_MS + p->conf->retry_ns;
 }
 
-/* Finds the endpoint with the lowest penalty that c has not tried, and of several the next in turn.
- */
+/* Finds the endpoint with the lowest rank that c has not tried, and of several the next in turn. */
 static bool find_best(const struct pair *c, size_t *ret)
 {
     const struct tcp_proxy *p = c->proxy;
@@ -220,7 +229,7 @@ static bool find_best(const struct pair *c, size_t *ret)
 
     for (size_t i = 0; i < p->conf->nendpoints; i++) {
         const size_t at = (p->next + i) % p->conf->nendpoints;
-        if (c->tried >> at & 1 || (found && penalty_of(p, at) >= penalty_of(p, *ret)))
+        if (c->tried >> at & 1 || (found && rank_of(p, at) >= rank_of(p, *ret)))
             continue;
         *ret = at;
         found = true;
@@ -234,7 +243,12 @@ static void use_or_defer(struct pair *c, uint8_t penalty)
     size_t other = 0;
 
     set_penalty(c->proxy, c->endpoint, penalty);
-    if (!(c->deferred & bit) && find_best(c, &other) && penalty_of(c->proxy, other) < penalty) {
+    if (c->is_probe) {
+        pair_close(c);
+        return;
+    }
+    if (!(c->deferred & bit) && find_best(c, &other) &&
+        rank_of(c->proxy, other) < rank_of(c->proxy, c->endpoint)) {
         c->deferred |= bit;
         c->tried &= ~bit;
         attempt_failed(c, 0);
@@ -321,7 +335,8 @@ static void try_endpoint(struct pair *c)
         return;
     }
     c->tried |= 1ULL << c->endpoint;
-    c->proxy->next = c->endpoint + 1;
+    if (!c->is_probe)
+        c->proxy->next = c->endpoint + 1;
     const struct tcp_address *a = &c->proxy->conf->endpoints[c->endpoint];
     c->check.to = *a;
     c->lookup = lookup_start(c->proxy->loop, a->host, a->port, on_looked_up, c);
@@ -329,13 +344,10 @@ static void try_endpoint(struct pair *c)
 
 /* --- listening --- */
 
-static void on_connection(uv_stream_t *listener, int status)
+static struct pair *pair_new(struct tcp_proxy *p)
 {
-    struct tcp_proxy *p = listener->data;
-
-    if (status < 0)
-        return;
     struct pair *c = xcalloc(1, sizeof *c);
+
     c->proxy = p;
     list_add_tail(&p->pairs, &c->link);
     uv_timer_init(p->loop, &c->timer);
@@ -343,10 +355,37 @@ static void on_connection(uv_stream_t *listener, int status)
     c->holds = 1;
     side_init(c, &c->client, &c->server);
     p->npairs++;
-    if (uv_accept(listener, stream_of(&c->client)) < 0 || p->npairs > p->pairs_max)
-        pair_close(c);
-    else
+    return c;
+}
+
+/* A client that tried these endpoints itself would have to wait for one that is still silent. */
+static void probe_old_penalties(struct tcp_proxy *p, uint64_t except)
+{
+    for (size_t at = 0; at < p->conf->nendpoints; at++) {
+        const uint64_t bit = 1ULL << at;
+        if ((p->probing | except) & bit || !has_old_penalty(p, at))
+            continue;
+        struct pair *c = pair_new(p);
+        c->is_probe = true;
+        c->tried = ~bit;
+        p->probing |= bit;
         try_endpoint(c);
+    }
+}
+
+static void on_connection(uv_stream_t *listener, int status)
+{
+    struct tcp_proxy *p = listener->data;
+
+    if (status < 0)
+        return;
+    struct pair *c = pair_new(p);
+    if (uv_accept(listener, stream_of(&c->client)) < 0 || p->npairs > p->pairs_max) {
+        pair_close(c);
+        return;
+    }
+    try_endpoint(c);
+    probe_old_penalties(p, c->tried);
 }
 
 int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct tcp_proxy **ret,

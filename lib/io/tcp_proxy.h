@@ -2,8 +2,9 @@
  * tcp_proxy: passes each connection on to one of several endpoints, in turn, and its bytes both
  * ways without looking at them.
  *
- * An endpoint that cannot be reached is passed over for a while, unless no other can be reached
- * either. Neither side is read while the other has not taken the last read.
+ * An endpoint that cannot be reached is passed over until a connection of the proxy's own reaches
+ * it, unless no other can be reached either. Neither side is read while the other has not taken the
+ * last read.
  */
 #ifndef IO_TCP_PROXY_H
 #define IO_TCP_PROXY_H
@@ -25,7 +26,7 @@ struct tcp_proxy_conf {
     struct tcp_address listen; /* host "": all addresses */
     struct tcp_address endpoints[TCP_PROXY_ENDPOINTS_MAX];
     size_t nendpoints;
-    uint64_t retry_ns; /* for how long an endpoint is passed over */
+    uint64_t retry_ns; /* An endpoint with a penalty is probed at most this often. */
     uint64_t dial_ms;  /* The wait for a connection to one address. 0 means five seconds. */
     /* If set, it is called when an endpoint has accepted a connection. No byte passes until its
      * owner calls tcp_proxy_checked, which it must do once. host is valid until then. */
@@ -43,7 +44,7 @@ int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct t
                     struct err *e);
 /* Ends a check, on the loop's thread. A healthy endpoint has the penalty 0. One with a higher
  * penalty gets the connection only if no other has a lower one, and with TCP_PROXY_UNUSABLE it
- * counts as unreachable. A penalty is remembered for retry_ns. */
+ * counts as unreachable. */
 void tcp_proxy_checked(struct tcp_proxy_check *check, uint8_t penalty);
 #define TCP_PROXY_UNUSABLE UINT8_MAX
 /* Closes the listener and all connections; free it once the loop has run dry. */

@@ -1,12 +1,14 @@
 """etcd gateway start: connections are passed on to members."""
 import socket
 import subprocess
+import time
 
 import pytest
 
 from harness.gateway import TIMEOUT_S, b64, call
 from harness.marks import needs_ours
 from harness.server import Server, etcd_binary
+from harness.wait import until
 
 pytestmark = needs_ours
 
@@ -35,6 +37,24 @@ def test_members_take_turns_and_those_that_are_gone_are_passed_over(new_server):
         a.kill()
         with pytest.raises(ConnectionError):
             reached()
+        assert g.stop() == 0
+
+
+def test_no_client_waits_for_a_member_that_stays_silent(new_server):
+    a, b = (new_server(name=name).start() for name in "ab")
+    with Gateway(args=[f"--endpoints={a.url},{b.url}", "--retry-delay=1ms"]) as g:
+        def reached():
+            return call(g, "/cluster/member/list")["members"][0]["name"]
+        g.start()
+        a.kill()
+        assert reached() == "b"
+        # A listener whose queue is full drops further SYNs.
+        with socket.create_server((a.host, a.port), backlog=0), socket.create_connection((a.host, a.port), TIMEOUT_S):
+            for _ in range(10):
+                began = time.monotonic()
+                assert reached() == "b" and time.monotonic() - began < 4.9, "it has waited for the dial's timeout of 5 s"
+        a.start()
+        until(lambda: reached() == "a")
         assert g.stop() == 0
 
 

@@ -29,7 +29,7 @@
 
 /* With 1,000 workers and three servers, each server gets 33 requests a second. */
 static const uint64_t period_ms[] = {[ROLE_WORKER] = 10000, [ROLE_SERVER] = 2000};
-/* A server that is off costs a client this long, and is then passed over for a while. */
+/* A server that is off costs a client this long, and is then passed over until it is back. */
 #define PROXY_DIAL_MS  600
 #define PROXY_RETRY_NS (10 * NS_PER_S)
 
