@@ -269,6 +269,16 @@ void tcp_proxy_checked(struct tcp_proxy_check *check, uint8_t penalty)
     release(c);
 }
 
+static int limit_silence(uv_tcp_t *tcp, unsigned seconds)
+{
+    const unsigned ms = seconds * 1000;
+    int fd = -1;
+    /* Keepalives begin well before the limit, or a single lost one would end the connection. */
+    const int r = uv_fileno((uv_handle_t *)tcp, &fd) ?: uv_tcp_keepalive(tcp, 1, seconds / 2);
+
+    return r ?: setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms) < 0 ? -errno : 0;
+}
+
 static void on_connected(uv_connect_t *req, int status)
 {
     struct pair *c = container_of(req, struct pair, connect);
@@ -276,6 +286,8 @@ static void on_connected(uv_connect_t *req, int status)
 
     if (!c->server_open)
         return;
+    if (status == 0 && conf->silence_s)
+        status = limit_silence(&c->server.tcp, conf->silence_s);
     if (status < 0) {
         attempt_failed(c, status);
         return;
@@ -394,7 +406,7 @@ int tcp_proxy_start(uv_loop_t *loop, const struct tcp_proxy_conf *conf, struct t
     struct tcp_proxy *p = *ret = xcalloc(1, sizeof *p);
 
     assert(conf->nendpoints > 0 && conf->nendpoints <= TCP_PROXY_ENDPOINTS_MAX);
-    signal(SIGPIPE, SIG_IGN);
+    (void)signal(SIGPIPE, SIG_IGN);
     p->conf = conf;
     p->loop = loop;
     p->pairs_max = conf->connections_max ?: crowd_limit(2 * LIMIT_CONNECTIONS) / 2;

@@ -28,6 +28,9 @@ struct tcp_proxy_conf {
     size_t nendpoints;
     uint64_t retry_ns; /* An endpoint with a penalty is probed at most this often. */
     uint64_t dial_ms;  /* The wait for a connection to one address. 0 means five seconds. */
+    /* A connection ends if its endpoint's machine takes no data or answers no keepalive for this
+     * long. With 0, the kernel retransmits for a quarter of an hour. */
+    unsigned silence_s;
     /* If set, it is called when an endpoint has accepted a connection. No byte passes until its
      * owner calls tcp_proxy_checked, which it must do once. host is valid until then. */
     void (*check)(void *ctx, const char *host, struct tcp_proxy_check *check);

@@ -35,6 +35,16 @@ def test_a_member_with_a_full_disk_is_avoided_until_it_has_room(servers):
     a.until(f"{PROXY} endpoint status -w json | grep 'member_id.:{full}'")
 
 
+def test_connections_to_a_silent_server_are_closed(servers):
+    a = servers[0]
+    a.sh("""exec 3<>/dev/tcp/127.0.0.1/2392 4<>/dev/tcp/127.0.0.1/2392
+        stead vault status -address=https://127.0.0.1:2392 -ca-cert=/etc/stead/pki/ca.pem
+        trap 'nft delete table ip cut' EXIT
+        nft 'table ip cut { chain i { type filter hook input priority 0; tcp dport 8200 drop; tcp sport 8200 drop; }; }'
+        echo unacknowledged >&3
+        timeout 50 sh -c 'cat <&3; cat <&4'""")
+
+
 def test_a_member_without_a_leader_is_the_last_resort(servers):
     a, b, c = servers
     c.sh("nft 'table ip cut { chain i { type filter hook input priority 0; tcp dport 2380 drop; tcp sport 2380 drop; }; }'")

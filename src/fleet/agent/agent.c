@@ -32,6 +32,8 @@ static const uint64_t period_ms[] = {[ROLE_WORKER] = 10000, [ROLE_SERVER] = 2000
 /* A server that is off costs a client this long, and is then passed over until it is back. */
 #define PROXY_DIAL_MS  600
 #define PROXY_RETRY_NS (10 * NS_PER_S)
+/* A client's own keepalives reach only the proxy. gRPC waits as long for a silent peer. */
+#define PROXY_SILENCE_S 20
 
 static bool takes_etcd_clients(const struct machine *m)
 {
@@ -204,6 +206,7 @@ static int start_proxy(struct agent *agent, struct proxy *p, uint16_t port, stru
 {
     p->conf.listen = (struct tcp_address){LOOPBACK, port};
     p->conf.dial_ms = PROXY_DIAL_MS;
+    p->conf.silence_s = PROXY_SILENCE_S;
     p->conf.retry_ns = PROXY_RETRY_NS;
     return tcp_proxy_start(&agent->loop, &p->conf, &p->running, e);
 }
