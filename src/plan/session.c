@@ -61,14 +61,25 @@ int session_ask(struct session *s, const char *method, const char *route, const 
     return r;
 }
 
+/* A link is for other people, who cannot reach this machine's proxy or tunnel. */
+static struct slice public_address(struct session *s)
+{
+    struct json *leader = NULL;
+
+    if (strstr(s->conf.address, "://127.0.0.1:"))
+        (void)vault_ask(s->vault, &s->arena, "GET", "sys/leader", NULL, &leader, &(struct err){0});
+    const struct slice address = json_get_str(json_get(leader, "data"), "leader_address");
+    return slice_trim(address.n ? address : slice_str(s->conf.address), "/");
+}
+
 const char *session_plan_link(struct session *s, const char *id)
 {
     cleanup_buf struct buf mount = {.max = SIZE_MAX};
+    const struct slice address = public_address(s);
 
     percent_encode(&mount, slice_str(s->options.mount), "");
-    return session_text(s, "%.*s/ui/vault/secrets/%s/plans/%s",
-                        SLICE_ARG(slice_trim(slice_str(s->conf.address), "/")), buf_cstr(&mount),
-                        id);
+    return session_text(s, "%.*s/ui/vault/secrets/%s/plans/%s", SLICE_ARG(address),
+                        buf_cstr(&mount), id);
 }
 
 int session_read_plan(struct session *s, const char *id, struct stored_plan *ret)

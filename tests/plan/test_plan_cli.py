@@ -12,6 +12,7 @@ import pytest
 from harness.ring import program
 from harness.tfstate import Person, login, set_up, submit
 from harness.vault import VaultServer
+from harness.vault_raft import RaftCluster
 from harness.wait import until
 
 STUB = str(pathlib.Path(__file__).with_name("tofu_stub.py"))
@@ -168,6 +169,15 @@ def test_a_comment_stays_inside_its_fence_and_githubs_limit(ann, vault, text, ti
     heading, body, end = comment.split(comment.splitlines()[2])
     assert f"{vault.url}/ui/vault/secrets/terraform/plans/{plan}" in heading and "db.main is replaced" in body
     assert len(comment.encode()) <= 65536 and ("is cut" in end) == (times > 1)
+
+
+@pytest.mark.slow
+def test_a_link_names_the_active_node_instead_of_a_local_address(tmp_path):
+    with RaftCluster() as cluster:
+        active, standby = cluster.voters(2)
+        write_plan(tmp_path, "create")
+        ann = Person(standby, login(set_up(active), "ann", "developer"), tmp_path, STEAD_PLAN_TOFU=STUB, STEAD_PLAN_STATE="shop/link")
+        assert f"<{active.url}/ui/" in ann.run("plan", "show", "--markdown", ann.plan())
 
 
 @pytest.mark.parametrize("token, warns", [({}, False), ({"period": 600}, False), ({"renewable": False}, True),
