@@ -36,6 +36,7 @@ units_before() {
     printf '%s\n\n' "$facts" | while read -r line; do
         case $line in Id=user@* | Id=user-runtime-dir@* | BusName=?* | TriggeredBy=?* | Transient=yes) mark='?' ;; esac
         case $line in StopWhenUnneeded=yes | RemainAfterElapse=no | ActiveState=inactive | ActiveState=deactivating) mark='?' ;; esac
+        case $line in Id=stead-probe.service) mark='?' ;; esac
         case $line in Id=*) id=${line#Id=} ;; '') printf '%s ' "${mark:-}$id"; mark= ;; esac
     done
     echo
@@ -76,9 +77,9 @@ service_check() {
     echo "$unit"
 }
 # systemd would also stop the units that the properties $1 of $units list, and the undo would not start them. A stop is passed on
-# through units that are not active, too.
+# through units that are not active, too. A fleet's agent starts stead-probe whenever it needs it.
 unit_check_dependents() {
-    seen=$units next=$units
+    seen="$units stead-probe.service" next=$units
     while [ -n "$next" ]; do
         others=$(related "$1" "$next") next=
         for other in $others; do

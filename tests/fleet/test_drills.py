@@ -110,6 +110,13 @@ def test_a_service_is_stopped_killed_and_frozen(world):
     assert "idle.service is not running" in run(world, fault("kill", machine="b", service="idle"), status=1)
 
 
+def test_the_agent_can_be_stopped_although_its_probe_pod_ends_with_it(world):
+    world.b.sh("systemctl start stead-probe")
+    run(world, fault("stop", machine="b", service="stead-fleet"), on_b("systemctl is-active stead-probe"))
+    assert seen(world) == ["inactive"]
+    world.a.until("stead status")
+
+
 def start_units(world, **units):
     """Each is a service that sleeps, with these further lines."""
     for name, lines in units.items():
