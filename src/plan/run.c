@@ -132,10 +132,13 @@ static int check_ready(struct session *s, const struct stored_plan *plan)
 
     if (strcmp(status, "passed") == 0 || strcmp(status, "approved") == 0)
         return 0;
-    if (strcmp(status, "held") == 0)
+    /* The reasons tell if an approval has lapsed, and the plan may have been applied already. */
+    if (strcmp(status, "held") == 0) {
+        print_plan(stderr, &s->arena, plan->record);
         return err_say(&s->err, ERR_NOT_TRUSTED,
                        "the plan waits for approval; ask somebody else to run 'stead approve %s%s'",
                        mount_option(s), plan->id);
+    }
     if (strcmp(status, "applying") == 0)
         return err_say(
             &s->err, ERR_IN_USE,

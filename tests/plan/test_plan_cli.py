@@ -56,7 +56,8 @@ def calls(person):
 
 def test_plan_approve_apply(ann, olga, vault, state):
     plan = ann.plan("-var", "size=2")
-    assert "waits for approval" in ann.run("plan", "apply", plan, status=1)
+    refusal = ann.run("plan", "apply", plan, status=1)
+    assert "waits for approval" in refusal and "db.main is replaced" in refusal
     assert f"{plan}  held" in olga.run("plan", "list")
     shown = olga.run("approve", "--yes", "--comment", "fine", plan)
     assert "db.main is replaced" in shown and "~ size = 1 -> 2" in shown and "+ url = (sensitive)" in shown
