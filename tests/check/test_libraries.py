@@ -139,3 +139,18 @@ def test_a_library_that_needs_a_gem_fails_the_users_of_its_resource(check, need)
 def test_require_takes_a_path(check):
     check.write("helper.rb", "def answer = 42")
     assert check.statuses("require File.join(__dir__, 'helper')\ndescribe(answer) { it { should eq 42 } }") == ["passed"]
+
+
+@pytest.mark.parametrize("library", [
+    "module Inner; def inner = input('n', value: 1); end; module Outer; def outer = os.linux?; end\n"
+    "::Inspec::Rule.include(Inner); ::Inspec::DSL.include(Outer)",
+    "class ::Inspec::Rule; def inner = input('n', value: 1); end; module ::Inspec::DSL; def outer = os.linux?; end",
+])
+def test_a_library_adds_helpers_to_the_language(check, library):
+    check.write("p/libraries/helpers.rb", library)
+    check.write("p/controls/a.rb", """
+        linux = outer
+        control('a') { describe([inner, linux]) { it { should eq [1, true] }; it { should be_empty } } }
+        control('b') { describe(iner) { it { should_not eq 2 } } }""")
+    controls = check.controls("p")
+    assert [outcomes(controls[name]["results"]) for name in "ab"] == [["passed", "failed"], ["error"]]

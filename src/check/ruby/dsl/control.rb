@@ -193,3 +193,6 @@ module Stead
     end
   end
 end
+
+# Libraries add their helpers for controls to the class of this name.
+Inspec::Rule = Stead::ControlContext

@@ -1,3 +1,8 @@
+module Inspec
+  # Libraries add their helpers for the top of a file of controls to this module.
+  module DSL; end
+end
+
 module Stead
   # One file of controls while it is run. Its methods are visible in that file alone. Other files see its constants, unless
   # they have their own of the same name.
@@ -70,6 +75,7 @@ module Stead
   # This is self at the top of a file of controls.
   class FileContext
     include Vocabulary
+    include Inspec::DSL
 
     def initialize(file)
       @__file = file
@@ -122,6 +128,7 @@ module Stead
   # This is self within include_controls and require_controls.
   class Inclusion
     include Vocabulary
+    include Inspec::DSL
 
     def initialize(file, name, block)
       @__file = file
