@@ -102,7 +102,22 @@ def test_an_unknown_value_outside_a_control_fails_the_rest_of_its_file(check, un
     assert found == {"a": ["passed"], "b": ["error"], "c": ["passed"]}
     assert check.run("exec", "p", "--tags", "any").returncode == 102
     check.write("p/controls/1.rb", f"{unknown}\n{b}{computed}")
-    assert check.run("exec", "p").returncode == 102
+    assert list(check.controls("p")) == ["b", "(rest of p/controls/1.rb)", "c"]
+    assert check.run("exec", "p", "--controls", "/[2c]/").returncode == 102
+
+
+@pytest.mark.parametrize("mistake", ["file(nil)", "nil.size", "require 'a_gem'", "Inspec::Unknown", "unknown_resource"])
+def test_an_error_outside_controls_costs_only_its_file(check, mistake):
+    passes = "describe(1) { it { should eq 1 } }"
+    check.write("p/controls/1.rb", f"control('a') {{ {passes} }}\ncontrol('both') {{ {passes} }}")
+    check.write("p/controls/2.rb", f"{mistake}\ncontrol('both') {{ {passes} }}\n{passes}")
+    controls = check.controls("p")
+    found = {name: outcomes(control["results"]) for name, control in controls.items()}
+    assert found == {"a": ["passed"], "both": ["error"], "(rest of p/controls/2.rb)": ["error"]}
+    assert "p/controls/2.rb:1: " in controls["both"]["results"][0]["message"]
+    for text in (f"only_if {{ false }}\n{mistake}", f"{mistake}\nskip_control 'a'"):
+        check.write("p/controls/2.rb", text)
+        assert check.run("exec", "p").returncode == 102
 
 
 def test_runlevels(check):
@@ -154,3 +169,26 @@ def test_a_library_adds_helpers_to_the_language(check, library):
         control('b') { describe(iner) { it { should_not eq 2 } } }""")
     controls = check.controls("p")
     assert [outcomes(controls[name]["results"]) for name in "ab"] == [["passed", "failed"], ["error"]]
+
+
+def test_a_library_uses_the_insides_of_inspec_and_rspec(check):
+    check.write("p/inspec.yml", "name: own")
+    check.write("p/support/answer.rb", "require 'singleton'\nclass Answer; include Singleton; def value = 42; end")
+    check.write("p/libraries/helpers.rb", """
+        $LOAD_PATH.unshift(File.expand_path('../support', __dir__))
+        require 'answer'
+        class OwnError < Inspec::Error; end
+        module InTests; def answer = Answer.instance.value; end
+        module InGroups; def is(value) = it { should eq value }; end
+        RSpec.configure { |c| c.include InTests; c.extend InGroups; c.expect_with(:rspec) { |e| e.syntax = :should } }
+        class ::Inspec::ControlEvalContext; def label = profile_name; end""")
+    check.write("p/controls/a.rb", """
+        control(label) { describe(Inspec::Rule.rule_id(self)) { is 'own'; is 'other'; it { expect(answer).to eq 42 } } }
+        control('void') { only_applicable_if { false }; impact 1 }
+        rule('dropped') { }
+        skip_rule 'dropped'""")
+    controls = check.controls("p")
+    assert list(controls) == ["own", "void"] and controls["void"]["impact"] == 0
+    assert outcomes(controls["own"]["results"]) == ["passed", "failed", "passed"]
+    check.write("p/libraries/more.rb", "RSpec.configure { |c| c.before { } }")
+    assert check.run("exec", "p").returncode == 102

@@ -23,6 +23,10 @@ module Forwardable
   def def_delegators(accessor, *methods) = methods.each { |method| def_delegator(accessor, method) }
 end
 
+module Singleton
+  def self.included(base) = base.define_singleton_method(:instance) { @instance ||= new }
+end
+
 # It only computes with names, since a profile's paths are those of the target.
 class Pathname
   include Comparable

@@ -3,10 +3,11 @@ module Stead
   class Code
     # `require` has nothing to do for these, since they are built in.
     BUILT_IN = %w[base64 csv date digest forwardable hashie inspec ipaddr json matchers ostruct pathname pp psych resources rexml rspec
-                  rubygems semverse set shellwords time uri utils yaml English].freeze
+                  rubygems semverse set shellwords singleton time uri utils yaml English].freeze
     # These are missing. Libraries often require them for one rare branch, so only the use of their constants is an error.
-    MISSING = %w[cgi erb etc faraday fileutils find logger net nokogiri open3 open-uri openssl pry resolv securerandom socket stringio
-                 tempfile timeout tmpdir train zlib].freeze
+    MISSING = %w[addressable benchmark bigdecimal cgi erb etc faraday fileutils find io logger mixlib monitor net nokogiri open3 open-uri
+                 openssl optparse pry rbconfig resolv securerandom socket stringio strscan syslog tempfile timeout tmpdir tomlrb train
+                 zip zlib].freeze
     RESOURCE_NAME = /^[ \t]+name[ (]+['":](\w+)/.freeze
     FRAME = /:\d+(?::in |\z)/.freeze
     BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
@@ -73,11 +74,13 @@ module Stead
 
       def forget_required
         @required.clear
+        $LOAD_PATH.clear
       end
 
       def require_name(name)
         path = Profile.current&.library(name)
         path ||= [name, "#{name}.rb"].find { |file| Files.file?(file) } if name.start_with?('/', './', '../')
+        path ||= $LOAD_PATH.map { |folder| Files.join(folder.to_s, "#{name.delete_suffix('.rb')}.rb") }.find { |file| Files.file?(file) }
         return require_file(path) if path
         return false if (BUILT_IN + MISSING).include?(name.split('/').first)
 
@@ -187,6 +190,8 @@ module Stead
     end
   end
 end
+
+$LOAD_PATH = $: = []
 
 module Kernel
   def require(name)

@@ -113,6 +113,8 @@ module Stead
       "Skipped control due to #{condition} condition#{message ? ": #{message}" : '.'}"
     end
 
+    def self.rule_id(context) = context.id
+
     def initialize(control, file)
       @__control = control
       @__file = file
@@ -127,7 +129,7 @@ module Stead
     end
 
     def impact(value = nil)
-      value.nil? ? @__control.impact : @__control.impact = value
+      value.nil? || @__not_applicable ? @__control.impact : @__control.impact = value
     end
 
     def desc(*arguments)
@@ -155,6 +157,7 @@ module Stead
 
     def ref(name = nil, options = {})
       @__control.refs << (name.is_a?(Hash) ? name : options.merge(ref: name)) if name
+      @__control.refs
     end
 
     def only_if(message = nil, options = {}, &condition)
@@ -172,6 +175,7 @@ module Stead
 
       @__control.skip_message = "N/A control due to only_applicable_if condition#{message ? ": #{message}" : '.'}"
       impact(0)
+      @__not_applicable = true
     end
 
     def describe(*arguments, &block)

@@ -19,6 +19,7 @@ module Stead
     def initialize(profile, path)
       @profile = profile
       @path = path
+      @reached = []
       @scope = scope = Module.new.include(ControlFile.constants_of(profile))
       scope.define_method(:__profile) { profile }
       @control_class = Class.new(ControlContext).include(scope)
@@ -39,6 +40,8 @@ module Stead
     # Two controls with one id are one control with the tests of both.
     def add_control(id, block)
       raise ProfileError, "the control '#{id}' needs a block" unless block
+
+      @reached << id
       return unless Selection.current.id?(id)
 
       (profile.controls[id] ||= Control.new(id, self, position)).evaluate(self, block)
@@ -56,18 +59,27 @@ module Stead
       Code.load(path).run(context, @scope)
       @scope.constants(false).each { |name| ControlFile.constants_of(profile).const_set(name, @scope.const_get(name)) }
     rescue Inspec::Exceptions::ResourceFailed, Inspec::Exceptions::ResourceSkipped, Inputs::Missing => e
+      abandon(e) # InSpec goes on with nil where stead raises these.
+    rescue StandardError, ScriptError => e
+      raise e if profile.control_paths.size == 1 || skip_message # The file's only_if would hide the error.
+
       abandon(e)
     end
 
-    # InSpec goes on with nil where stead raises these errors, so they end only this file, and each control that it has not
-    # reached fails. If the text does not name all that is lost, the whole profile fails.
+    # Ends this file alone: each control that it has not reached fails, and one more stands for those that the text does not
+    # name. The whole profile fails if that could go unseen, or if the file says which other controls run.
     def abandon(error)
       text = Code[path].text
-      ids = text.scan(CONTROL).map(&:last)
-      lost = ids - profile.controls.keys
-      raise error unless Stead.options['tags'].empty? # The tags of those controls are not known.
-      raise error if lost.empty? || ids.size < text.scan(/^[ \t]*control[ (]+\S.*(?:do|\{)|^describe\b|^\s*\w+_controls\b/).size
+      raise error if text.match?(/^[^#\n]*\b(?:(?:include|require)_(?:controls|rules)|skip_(?:control|rule))\b/)
+      raise error unless Stead.options['tags'].empty? # The tags of the lost controls are not known.
 
+      ids = text.scan(CONTROL).map(&:last)
+      lost = ids - @reached
+      if lost.empty? || ids.size < text.scan(/^[ \t]*control[ (]+\S.*(?:do|\{)|^describe\b/).size
+        raise error if skip_message || !Stead.options['controls'].empty?
+
+        lost << "(rest of #{path})"
+      end
       lost.each { |id| add_control(id, proc { raise Inspec::Exceptions::ResourceFailed, Stead.explain(error) }) }
     end
   end
@@ -116,6 +128,13 @@ module Stead
       Inclusion.new(@__file, name, block).__include_named
     end
 
+    alias skip_rule skip_control
+    alias include_rules include_controls
+    alias require_rules require_controls
+
+    def profile_name() = __profile.name
+    alias profile_id profile_name
+
     def require_resource(options)
       Resources.register((options[:as] || options[:resource]).to_s, Resources.find(options[:resource].to_s))
     end
@@ -155,6 +174,9 @@ module Stead
       @__skipped << id.to_s
     end
 
+    alias rule control
+    alias skip_rule skip_control
+
     def __include_all
       __add(@__dependency.offered)
     end
@@ -170,3 +192,5 @@ module Stead
     end
   end
 end
+
+Inspec::ControlEvalContext = Stead::FileContext

@@ -19,7 +19,7 @@ module Stead
     end
 
     # `controls` are its own by id, and `included` those that it takes from its dependencies.
-    attr_reader :path, :metadata, :inputs, :controls, :included, :skipped_ids, :status, :backend, :code_paths
+    attr_reader :path, :metadata, :inputs, :controls, :included, :skipped_ids, :status, :backend, :code_paths, :control_paths
 
     # `lock` is nil without dependencies, and `records` are what it would write of them.
     attr_reader :lock, :records

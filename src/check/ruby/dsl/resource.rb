@@ -4,6 +4,8 @@ module Inspec
 
   module Resources; end
 
+  class Error < StandardError; end
+
   module Exceptions
     class ResourceSkipped < StandardError; end
     class ResourceFailed < StandardError; end

@@ -43,6 +43,24 @@ module Stead
   end
 end
 
+# Libraries add their helpers for tests in these ways.
+module RSpec
+  module Core
+    ExampleGroup = Stead::Example
+
+    # Any other setting is an error, since it could change what the tests do.
+    class Configuration
+      attr_writer :syntax # Both `should` and `expect` are always there.
+
+      def include(helpers) = ExampleGroup.include(helpers)
+      def extend(helpers) = ExampleGroup.extend(helpers)
+      def expect_with(_framework, &block) = block&.call(self)
+    end
+  end
+
+  def self.configure() = yield(Core::Configuration.new)
+end
+
 module Kernel
   { should: :to, should_not: :not_to }.each do |name, verb|
     define_method(name) do |*arguments|
