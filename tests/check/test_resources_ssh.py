@@ -216,3 +216,10 @@ def test_ssh_config_agrees_with_ssh(host):
 def test_a_host_pattern_in_latin_1_is_only_another_name(host):
     host.write("/etc/ssh/ssh_config", "").write_bytes(b"Host m\xfcller\n  Port 1\nHost db\n  Port 2\n")
     host.holds("ssh_config(nil, host: 'db') | Port | eq '2'")
+
+
+def test_ssh_config_reads_the_servers_file_as_the_server_does(check):
+    path = check.write("sshd_config", "MaxAuthTries 3\nPermitRootLogin no\nMatch User root\n  PermitRootLogin yes\n")
+    tests = "its('MaxAuthTries') { should eq '3' }; its('PermitRootLogin') { should eq 'no' }"
+    results = check.results(f"describe(ssh_config('{path}')) {{ {tests} }}")
+    assert [(result["status"], result.get("exception")) for result in results] == [("passed", None), ("failed", None)]

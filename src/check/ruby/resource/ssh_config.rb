@@ -257,6 +257,11 @@ module Inspec::Resources
   class SshConfig < OpenSshConfig
     name 'ssh_config'
 
+    # InSpec reads both files alike, so profiles give this resource the server's file too.
+    def self.new(*arguments)
+      File.basename(arguments[0].to_s) == 'sshd_config' ? SshdConfig.new(*arguments) : super(*arguments)
+    end
+
     # Without the option `host`, the settings are those for a host that no block names.
     def initialize(path = nil, options = {})
       @host = Stead::Target.options(options, %i[host])[:host]
