@@ -131,6 +131,7 @@ BESIDE_THE_STORE = {
     "seal/awskms_seal.c": "the credentials with which KMS is asked", "seal/pkcs11_seal.c": "the PIN, and whose turn it is to send it",
     **dict.fromkeys(["store/series.h", "sys/metrics.c"], "nothing: metrics and their labels"),
     "identity/lockout.c": "counts of failed logins", "sys/quota.c": "counts of requests",
+    "server/priority.c": "counts of the bytes that a fleet's machines have written",
     "engine/pki/acme/acme_nonce.c": "whether a nonce was used: test_acme.py sends one request six times at once",
     "engine/db_lock.c": "whose turn it is to rotate a password: test_database_mysql.py rotates one several times at once",
     "engine/pki/acme/acme_validations.c": "nothing: the challenges that are being validated, whose results the store takes",
