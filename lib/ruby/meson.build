@@ -17,3 +17,4 @@ ruby_for_profiles = files('core/syntax.rb', 'core/extras.rb')
 ruby_libraries = files('core/date.rb', 'core/shellwords.rb')
 
 fuzz_targets += [['ruby', 'ruby_dialect', files('dialect.c', 'fuzz_dialect.c'), [dep_base, dep_pcre2]]]
+fuzz_targets += [['ruby', 'ruby_syntax', files('fuzz_syntax.c', 'syntax.c'), [dep_base, dep_mruby]]]

@@ -55,6 +55,7 @@ struct context {
     const mrb_ast_node *node; /* New cells get its line. */
     struct scope *scope;
     mrb_ast_node *parameters; /* They are those of the method. */
+    mrb_ast_node *locals;     /* The method's variables begin with its parameters. */
     mrb_ast_node *block;      /* This variable holds the method's block. */
     mrb_ast_node *rescued;    /* This variable holds the exception within `rescue`. */
     unsigned depth;
@@ -249,6 +250,12 @@ static mrb_ast_node *definedness(const struct context *c, mrb_ast_node *x)
                   body);
 }
 
+static unsigned count_positional(mrb_ast_node *parameters)
+{
+    return length(at(parameters, 0)) + length(at(parameters, 1)) + !!at(parameters, 2) +
+           length(at(parameters, 3));
+}
+
 /* mruby's bare `super` drops the method's keywords, so all arguments are spelled out. */
 static void mend_super(const struct context *c, mrb_ast_node *node)
 {
@@ -256,14 +263,17 @@ static void mend_super(const struct context *c, mrb_ast_node *node)
 
     if (!at(tail, 1))
         return;
-    for (mrb_ast_node *p = at(c->parameters, 0); p; p = p->cdr)
-        append(c, &values, leaf(c, N_LVAR, p->car->cdr));
-    for (mrb_ast_node *p = at(c->parameters, 1); p; p = p->cdr)
-        append(c, &values, leaf(c, N_LVAR, p->car->car));
-    if (at(c->parameters, 2))
-        append(c, &values, leaf(c, N_SPLAT, leaf(c, N_LVAR, at(c->parameters, 2))));
-    for (mrb_ast_node *p = at(c->parameters, 3); p; p = p->cdr)
-        append(c, &values, leaf(c, N_LVAR, p->car->cdr));
+    const unsigned rest = length(at(c->parameters, 0)) + length(at(c->parameters, 1));
+    mrb_ast_node *slot = c->locals, *names = NULL;
+    for (unsigned i = 0; slot && i < count_positional(c->parameters); i++, slot = slot->cdr) {
+        /* Neither the parameter `(a, b)` nor a second `_` has a name of its own. */
+        if (!slot->car || has(names, slot->car))
+            slot->car = numbered(c, "parameter ", i);
+        names = cons(c, slot->car, names);
+
+        mrb_ast_node *value = leaf(c, N_LVAR, slot->car);
+        append(c, &values, i == rest && at(c->parameters, 2) ? leaf(c, N_SPLAT, value) : value);
+    }
     for (mrb_ast_node *p = at(tail, 1); p; p = p->cdr)
         append(c, &pairs, cons(c, leaf(c, N_SYM, at(p->car, 1)), leaf(c, N_LVAR, at(p->car, 1))));
     if (at(tail, 2))
@@ -281,8 +291,7 @@ static mrb_ast_node *block_variable(const struct context *c, mrb_ast_node **loca
 
     if (!p)
         *locals = cons(c, NULL, *locals);
-    cell = cell_at(*locals, length(at(p, 0)) + length(at(p, 1)) + !!at(p, 2) + length(at(p, 3)) +
-                                (at(p, 5) || at(p, 6)));
+    cell = cell_at(*locals, count_positional(p) + (at(p, 5) || at(p, 6)));
     if (cell && !at(p, 7))
         cell->car = NAME(c, "the block");
     return cell ? leaf(c, N_LVAR, cell->car) : NULL;
@@ -395,6 +404,7 @@ static void visit(struct context c, mrb_ast_node *node)
     if (is(node, N_DEF) || is(node, N_SDEF)) {
         c.parameters = at(node, is(node, N_DEF) ? 3 : 4);
         c.block = block_variable(&c, &cell_at(node, is(node, N_DEF) ? 2 : 3)->car);
+        c.locals = at(node, is(node, N_DEF) ? 2 : 3);
         c.rescued = NULL;
     }
     if (is(node, N_FCALL) && at(node, 2) == NAME(&c, "defined?") && at(at(node, 3), 0))
