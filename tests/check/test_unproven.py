@@ -1,10 +1,12 @@
 """Passes that prove nothing are visible in every report, and --strict makes failures of them."""
 import json
+import os
 from xml.etree import ElementTree
 
 import pytest
 
 MISSING = "describe(file('/nope')) { its('content') { should_not match /x/ } }"
+SSHD = "sshd_config('sshd')"
 UNPROVEN = [
     MISSING,
     "describe(1) { it { cmp 1 } }",
@@ -39,8 +41,33 @@ UNPROVEN = [
     "describe(user('nope')) { its('maxdays') { should_not eq 1 } }",
     "describe(bond('nope')) { its('mode') { should_not eq 'x' }; its('interfaces') { should_not cmp 'x' } }",
     "describe('two') { it { expect(file('/nope').content).not_to eq 'x'; expect(file('/other')).not_to exist } }",
+    "describe(file('/nope').content.to_s.empty?) { it { should eq true } }",
+    "describe('text') { it { expect(file('/nope').content.to_s !~ /x/).to be true } }",
+    "describe(command('cat /nope').stdout.include?('x')) { it { should eq false } }",
+    "describe(command('cat /nope 2>&1').stdout) { it { should_not match /secret/ } }",
+    *(f"describe(command('cat /nope {discard}')) {{ its('stdout') {{ should eq '' }} }}" for discard in ("2>/dev/null", "2> /dev/null", "2>&-")),
+    "describe(command('grep -qs x /nope')) { its('exit_status') { should_not eq 0 } }",
+    "describe(command('grep -s root /etc/passwd /nope')) { its('stdout') { should_not match /secret/ } }",
+    "describe(command('grep x / | sort')) { its('stdout') { should eq '' } }",
+    "describe(command('cat /nope').result.stdout) { it { should eq '' } }",
+    "describe(crontab('nope')) { its('commands') { should_not include 'x' }; its('commands') { should be_empty } }",
+    *([] if os.path.exists("/sys/fs/selinux") else ["describe(selinux) { its('policy') { should_not eq 'x' } }"]),
+    f"describe({SSHD}.Ciphers) {{ it {{ should_not match /cbc/ }} }}",
+    f"describe({SSHD}.MACs) {{ it {{ should_not match /md5/ }} }}",
+    f"describe({SSHD}.PasswordAuthentication) {{ it {{ should_not eq 'yes' }} }}",
+    f"describe({SSHD}.params['kexalgorithms'].to_a - ['good']) {{ it {{ should be_empty }} }}",
+    f"describe({SSHD}) {{ it {{ expect(subject.Ciphers.to_s.include?('cbc')).to be false }} }}",
+    "describe(login_defs('sshd').UMASK) { it { should_not eq '022' } }",
 ]
 PROVEN = [
+    f"describe({SSHD}) {{ its('Ciphers') {{ should be_nil }}; its('PermitEmptyPasswords') {{ should_not eq 'yes' }} }}",
+    f"describe({SSHD}.params['denyusers'].to_a) {{ it {{ should be_empty }} }}",
+    f"conf = {SSHD}; describe(conf.Ciphers) {{ it {{ should be_nil }} }}; describe(conf.UseDNS) {{ it {{ should_not eq 'yes' }} }}",
+    "describe(command('grep ^nope /etc/passwd 2>/dev/null')) { its('stdout') { should eq '' } }",
+    "describe(command('echo disabled; false 2>/dev/null')) { its('stdout') { should_not match /enabled/ } }",
+    "describe(command('getent passwd nope')) { its('exit_status') { should_not eq 0 } }",
+    "describe(command('exit 2')) { its('exit_status') { should eq 2 } }",
+    "describe(command('true').result.stdout.empty?) { it { should eq true } }",
     "describe(file('/nope')) { it { should_not exist } }",
     "describe('gone') { subject { file('/nope') }; it { should_not exist }; its('mode') { should be_nil } }",
     "describe(file('/nope').exist?) { it { should eq false } }",
@@ -62,6 +89,7 @@ PROVEN = [
 @pytest.mark.parametrize("flags, status", [([], "passed"), (["--strict"], "failed")])
 def test_which_passes_are_unproven(check, flags, status):
     cases = UNPROVEN + PROVEN
+    check.write("sshd", "MACs -hmac-sha1\nUseDNS No\n")
     check.write("test.rb", "".join(f"control '{number}' do\n{code}\nend\n" for number, code in enumerate(cases)))
     got = {cases[int(number)]: {(result["status"], "unproven" in result) for result in control["results"]}
            for number, control in check.controls("test.rb", *flags).items()}

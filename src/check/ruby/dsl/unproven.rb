@@ -10,6 +10,8 @@ module Stead
   module Unproven
     ABSENCE = ['exist', 'be installed'].freeze # Negated, these ask whether the subject is missing.
 
+    Unset = Struct.new(:reason)
+
     class << self
       # The profile reads from the target again, so what an earlier `describe` has taken is out of date.
       def reading
@@ -21,15 +23,22 @@ module Stead
         @reason = reason
       end
 
+      # A setting is not set, so a default applies that the profile does not see.
+      def unset(reason)
+        reading
+        @unset = Unset.new(reason)
+      end
+
       def forget
-        @reason = @taken = nil
+        @reason = @unset = @taken = nil
       end
 
       # Returns what was missing when a describe's subject was computed. One of stead's resources reads for itself,
       # unless it was given a text to parse.
       def take(subject)
         @taken = true
-        @reason if @reason && (!subject.class.to_s.start_with?('Inspec::Resources::') || given_text?(subject))
+        cause = @reason || @unset
+        cause if cause && (!subject.class.to_s.start_with?('Inspec::Resources::') || given_text?(subject))
       end
 
       # Judges an expectation that was met. It returns a reason, nil, or :absent if the subject is meant to be missing.
@@ -37,9 +46,12 @@ module Stead
       def expectation(matcher, actual, negated, earlier)
         predicate = matcher.description if matcher.is_a?(Predicate)
         return :absent if negated && ABSENCE.include?(predicate) && actual.is_a?(Inspec::Resource)
-        return unless @reason || earlier
+        return unless @reason || @unset || earlier
+        return unless negated || predicate == 'be empty' || vacuous?(actual)
 
-        blank?(actual) ? @reason || earlier : (@reason if negated || predicate == 'be empty')
+        # Variants repeats a negated test with the defaults of what it has read itself. To expect nil is to ask whether a key is set.
+        cause = @reason || earlier || (@unset unless negated)
+        cause.is_a?(Unset) ? (cause.reason if negated || !actual.nil?) : cause
       end
 
       # `reports` has the reports of each profile's controls. A dependency may be there only for its libraries, and
@@ -71,10 +83,12 @@ module Stead
           (subject.class.name == 'parse_config' || subject.__arguments.grep(Hash).any? { |options| options[:content] })
       end
 
-      def blank?(value)
+      # Whether a value could have been computed from nothing. Either boolean could.
+      def vacuous?(value)
         case value
+        when true then true
         when String, Hash then value.empty?
-        when Array then value.all? { |item| blank?(item) }
+        when Array then value.all? { |item| vacuous?(item) }
         when Numeric then value.zero?
         else !value
         end

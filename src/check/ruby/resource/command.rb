@@ -6,10 +6,12 @@ module Inspec::Resources
     NOT_FOUND = /^\S*sh: .*: (command )?not found$|^\S*bash: (line \d+: )?\S+: No such file or directory$/
     BAD_SYNTAX = /^(\S+): (?:-c: )?(?:(?:line )?\d+: )?((?:syntax error|bad substitution|unexpected EOF|set: illegal option).*)$/i
     FORBIDDEN = /^.*(Permission denied|Operation not permitted|(must|need to) be root).*$/
-    BAD_USAGE = /: (unknown|unrecognized|invalid|illegal) (option|predicate)/i
+    BAD_USAGE = /: (unknown|unrecognized|invalid|illegal) (option|predicate)|: Is a directory$/i
     COMPLAINT = %r{^(?!.*(/proc/\d|warning)).+}i
     # A search of the whole disk always meets processes that have just ended.
     OBSTACLE = %r{^(?!.*/proc/\d).*(No such file or directory|not found$|Permission denied|not permitted|be root|password is required).*}
+    DISCARDS_ERRORS = %r{2>>? */dev/null|2>&-}
+    QUESTION = /grep\b|\b(which|type|command -v|pidof|test) |\[ / # With the status 1, these answer "no".
     UNFINISHED = (126..192).freeze # The program could not be run, or a signal has ended it.
 
     attr_reader :command
@@ -23,30 +25,30 @@ module Inspec::Resources
     end
 
     def result
-      @result ||= Stead::Target.run(@options[:timeout] ? invocation.merge(timeout_ms: (@options[:timeout] * 1000).to_i) : invocation)
+      record_obstacle(raw_result.stdout.empty? && gave_up?)
+      raw_result
     end
 
     # A test must not pass on the silence of a command that could not do its work.
     def stdout
       check_syntax
-      if result.stdout.empty? && Stead::Variants.in_test?
+      if raw_result.stdout.empty? && Stead::Variants.in_test?
         cause = stderr[NOT_FOUND] || (!Stead::Target.root? && stderr[FORBIDDEN])
         Stead::Target.unknown("The command printed nothing: #{@options[:redact_regex] ? 'it has failed' : cause}") if cause
         Stead.note("The command printed only to stderr, and exited with status #{exit_status}") unless stderr.empty?
       end
-      record_obstacle(result.stdout.empty? && gave_up?)
       result.stdout
     end
 
     def exit_status
       check_syntax
-      record_obstacle unless result.exit_status.zero?
-      result.exit_status
+      record_obstacle unless raw_result.exit_status.zero?
+      raw_result.exit_status
     end
 
     def stderr
-      record_obstacle if UNFINISHED.cover?(result.exit_status)
-      result.stderr
+      record_obstacle if UNFINISHED.cover?(raw_result.exit_status)
+      raw_result.stderr
     end
 
     def exist?() = !@command.empty? && !Stead::Target.which(@command).nil?
@@ -57,22 +59,33 @@ module Inspec::Resources
 
     def invocation() = { argv: [*Stead::Target.shell, @command] }
 
+    def raw_result
+      @result ||= Stead::Target.run(@options[:timeout] ? invocation.merge(timeout_ms: (@options[:timeout] * 1000).to_i) : invocation)
+    end
+
     # Many programs exit with 1 after an error, and a pipeline hides even that.
-    def gave_up?() = result.exit_status > 1 || result.stderr.match?(result.exit_status == 1 ? COMPLAINT : BAD_USAGE)
+    def gave_up?
+      return raw_result.exit_status > 1 || raw_result.stderr.match?(BAD_USAGE) unless raw_result.exit_status == 1
+
+      raw_result.stderr.match?(COMPLAINT) || (@command.match?(DISCARDS_ERRORS) && !@command.match?(QUESTION) && !whole_disk_search?)
+    end
+
+    def whole_disk_search?() = @command.include?('find / ') && Stead::Target.root?
 
     # With errors sent to /dev/null only the status is left. Searches exit with 1 if they find nothing, and with more for errors.
     def record_obstacle(failed = false)
-      errors = result.exit_status != 0 && @command.include?('2>&1') ? "#{result.stderr}\n#{result.stdout}" : result.stderr
+      errors = raw_result.exit_status != 0 && @command.include?('2>&1') ? "#{raw_result.stderr}\n#{raw_result.stdout}" : raw_result.stderr
       line = OBSTACLE.__match(errors) unless errors.empty?
-      return unless line || failed || UNFINISHED.cover?(result.exit_status)
+      failed ||= raw_result.exit_status == 2 && @command.include?('grep')
+      return unless line || failed || UNFINISHED.cover?(raw_result.exit_status)
 
       cause = ": #{Stead.shorten(line[0])}" if line && !@options[:redact_regex]
-      Stead::Unproven.record("The command exited with status #{result.exit_status}#{cause}")
+      Stead::Unproven.record("The command exited with status #{raw_result.exit_status}#{cause}")
     end
 
     # The output and the status of a line that the shell has rejected say nothing about the target.
     def check_syntax
-      shell = Stead::Variants.in_test? && stderr[BAD_SYNTAX, 1]
+      shell = Stead::Variants.in_test? && !stderr.empty? && stderr[BAD_SYNTAX, 1]
       return unless shell && shell == invocation[:argv][0]
 
       Stead::Target.unknown("#{shell} cannot parse the command#{": #{stderr[BAD_SYNTAX, 2]}" unless @options[:redact_regex]}")

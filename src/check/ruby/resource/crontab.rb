@@ -23,6 +23,7 @@ module Inspec::Resources
                .install_filter_methods_on_resource(self, :params)
 
     def params
+      Stead.missing(@absence) if @absence
       @params ||= content.split("\n").map(&:strip).filter_map do |line|
         job(line.sub(/\A@\w+/) { |nickname| NICKNAMES[nickname] || nickname }) if line.match?(/\A[\d*@]/)
       end
@@ -39,6 +40,7 @@ module Inspec::Resources
     def spooled
       spools = SPOOLS.select { |directory| Stead::Target.exist?(directory) } # An image without one may have no users either.
       path = spools.map { |directory| "#{directory}/#{owner}" }.find { |file| Stead::Target.exist?(file) }
+      Stead.missing(@absence = "There is no user #{@user}") if !path && @user && !Stead::Target.find('user', name: @user.to_s)
       (path && Stead::Target.read(path)).to_s
     end
 

@@ -173,9 +173,13 @@ module Inspec::Resources
     def to_s() = "YumRepo #{@id}"
     alias inspect to_s
 
-    %w[id name status baseurl mirrorlist metalink gpgkey].each { |key| define_method(key) { info[key] } }
+    %w[id name status baseurl mirrorlist metalink gpgkey].each { |key| define_method(key) { setting(key) } }
 
     # A repository that does not say inherits this from the package manager.
-    def gpgcheck() = info['gpgcheck'] || Stead::Variants.unset(to_s, 'gpgcheck', exist? ? nil : :nothing)
+    def gpgcheck() = setting('gpgcheck') || Stead::Variants.unset(to_s, 'gpgcheck', exist? ? nil : :nothing)
+
+    private
+
+    def setting(key) = info.fetch(key) { Stead.missing("There is no repository #{@id}") unless exist? }
   end
 end

@@ -24,8 +24,13 @@ module Inspec::Resources
     def disabled?() = enforce.nil?
     def enforcing?() = enforce == '1'
     def permissive?() = enforce == '0'
-    def policy() = enforce && Stead::Target.request('read', path: @path)['body'].scan(/^\s*SELINUXTYPE=\s*(\S+)/).flatten.last
     def to_s() = 'SELinux'
+
+    def policy
+      return Stead.missing('SELinux is disabled') unless enforce
+
+      Stead::Target.request('read', path: @path)['body'].scan(/^\s*SELINUXTYPE=\s*(\S+)/).flatten.last
+    end
 
     def modules
       SelinuxModules.new('SELinux modules') do

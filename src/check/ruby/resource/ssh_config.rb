@@ -88,8 +88,12 @@ module Inspec::Resources
 
     # Returns an array of values for each keyword, in lower case.
     def params(*keys)
-      all = lines_by_keyword.keys.to_h { |keyword| [keyword, all_values(keyword)] }
-      Stead::Settings.dig(all.reject { |_, values| values.empty? }, keys.map { |key| Stead::SshKeywords.canonical(key.to_s) })
+      all = lines_by_keyword.keys.to_h { |keyword| [keyword, all_values(keyword)] }.reject { |_, values| values.empty? }
+      all.default_proc = proc do |_, keyword|
+        Stead::Unproven.record("#{keyword} is not set in #{@path}") unless default_table[keyword] == :nothing
+        nil
+      end
+      Stead::Settings.dig(all, keys.map { |key| Stead::SshKeywords.canonical(key.to_s) })
     end
 
     def setting_named(name)

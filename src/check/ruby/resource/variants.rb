@@ -66,8 +66,11 @@ module Stead
           Stead.note(variant.remark, on_failure: true)
           return variant.value
         end
+        hidden = variants.find { |other| other.only_negated && !(usual && other.value) } unless variants.empty?
+        Unproven.unset(hidden.remark) if hidden
         return usual.tap { @found[key] = variants } if in_test?
 
+        Unproven.reading
         other = variants.reject(&:only_negated)[0]
         other ? Target.unknown("The setting has more than one value: #{other.remark}") : usual
       end
