@@ -1,6 +1,7 @@
 #include "runner/flags.h"
 
 #include <sys/prctl.h>
+#include <sys/stat.h>
 
 #include "base/clock.h"
 #include "base/file.h"
@@ -27,6 +28,7 @@ int target_flags_check(const struct target_flags *c, struct err *e)
 static int read_password_file(struct target_flags *c, struct err *e)
 {
     cleanup_buf struct buf text;
+    struct stat st;
 
     buf_init(&text, PASSWORD_MAX + sizeof "\r\n");
     const int r = file_read(AT_FDCWD, c->sudo_password_file, &text);
@@ -36,6 +38,11 @@ static int read_password_file(struct target_flags *c, struct err *e)
     if (memchr(line.p, 0, line.n))
         return err_say(e, ERR_USAGE, "%s has a NUL byte; save it as UTF-8", c->sudo_password_file);
     c->sudo_password = xasprintf("%.*s", (int)line.n, (const char *)line.p);
+    /* Nobody else can open a file that has no name, whatever its mode is. */
+    if (stat(c->sudo_password_file, &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink &&
+        (st.st_mode & S_IROTH))
+        fprintf(stderr, "warning: the file with sudo's password is world-readable: chmod o-r %s\n",
+                c->sudo_password_file);
     return 0;
 }
 

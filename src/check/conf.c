@@ -148,7 +148,7 @@ static void find_shipped_profiles(struct check_conf *c)
     static const char *const installed_or_built[] = {"../../../share/stead", "../../dist"};
     size_t n = 0;
 
-    c->shipped = xcalloc((size_t)c->n_words + 1, sizeof *c->shipped);
+    c->owned_words = xcalloc((size_t)c->n_words + 1, sizeof *c->owned_words);
     for (int i = 1; i < c->n_words; i++) {
         if (!*c->words[i] || strpbrk(c->words[i], "/.") || access(c->words[i], F_OK) == 0)
             continue;
@@ -158,7 +158,7 @@ static void find_shipped_profiles(struct check_conf *c)
             cleanup_free char *path = beside_program(name);
             char *real = path ? realpath(path, NULL) : NULL;
             if (real) {
-                c->shipped[n++] = c->words[i] = real;
+                c->owned_words[n++] = c->words[i] = real;
                 break;
             }
         }
@@ -189,11 +189,27 @@ int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e)
     return target_flags_check(&c->target, e);
 }
 
+void check_conf_erase_urls(struct check_conf *c)
+{
+    char **copy = c->owned_words;
+
+    while (*copy)
+        copy++;
+    for (int i = 1; i < c->n_words; i++) {
+        char *address = strstr(c->words[i], "://");
+
+        if (address && strpbrk(address, "@?")) {
+            *copy++ = c->words[i] = xstrdup(c->words[i]);
+            explicit_bzero(address, strlen(address));
+        }
+    }
+}
+
 void check_conf_deinit(struct check_conf *c)
 {
     opt_free(&c->set);
     free(c->words);
-    for (size_t i = 0; c->shipped && c->shipped[i]; i++)
-        free(c->shipped[i]);
-    free(c->shipped);
+    for (size_t i = 0; c->owned_words && c->owned_words[i]; i++)
+        free(c->owned_words[i]);
+    free(c->owned_words);
 }

@@ -14,8 +14,8 @@ struct check_conf {
     bool help;
 
     struct target_flags target;
-    char *fleet;    /* The name of --fleet, which is empty if it has none. NULL without the flag. */
-    char **shipped; /* The paths that have replaced short names among the words. */
+    char *fleet; /* The name of --fleet, which is empty if it has none. NULL without the flag. */
+    char **owned_words; /* Those of the words that do not point into argv. */
     uint64_t command_timeout_s;
 
     char **controls, **tags, **inputs, **input_files, **waiver_files, **reporters, *format;
@@ -30,5 +30,9 @@ extern const struct opt check_options[];
  * way the caller ends with check_conf_deinit. */
 int check_conf_parse(struct check_conf *c, int argc, char **argv, struct err *e);
 void check_conf_deinit(struct check_conf *c);
+
+/* Moves the profiles' URLs that may hold credentials out of argv, which every user of the machine
+ * can read. Call it once, after check_conf_parse has succeeded. */
+void check_conf_erase_urls(struct check_conf *c);
 
 #endif

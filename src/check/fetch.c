@@ -50,16 +50,16 @@ static const char *const *strings_of(mrb_state *mrb, struct arena *a, mrb_value 
     return list;
 }
 
-/* Stead.capture(argv, variables, input) returns the output of a program that exits with 0. */
+/* Stead.capture(argv, environment, input) returns the output of a program that exits with 0. */
 static mrb_value stead_capture(mrb_state *mrb, mrb_value self)
 {
-    mrb_value argv, variables, input, output = mrb_nil_value();
+    mrb_value argv, environment, input, output = mrb_nil_value();
     struct arena *a = host_scratch(mrb);
     struct err e = {0};
 
-    mrb_get_args(mrb, "AAS", &argv, &variables, &input);
+    mrb_get_args(mrb, "AAS", &argv, &environment, &input);
     const struct process_conf conf = {.argv = strings_of(mrb, a, argv),
-                                      .env_extra = strings_of(mrb, a, variables),
+                                      .env = strings_of(mrb, a, environment),
                                       .input = host_slice(input),
                                       .output = PROCESS_CAPTURE_STDOUT,
                                       .parent_death_signal = SIGTERM};

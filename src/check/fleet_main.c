@@ -133,6 +133,8 @@ int main(int argc, char **argv)
     fleet_changes_init(&run.changes, &run.arena);
     int r = check_conf_parse(&conf, argc, argv, &e) ?: choose_name(&conf, &name, &e);
     run.store.name = name;
+    if (r == 0)
+        check_conf_erase_urls(&conf);
     r = r ?: target_flags_read_password(&conf.target, argv, &e) ?: check_fleet(&conf, &run, &e);
     if (r < 0)
         fprintf(stderr, "stead check: %s\n", e.msg);

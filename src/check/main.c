@@ -60,6 +60,8 @@ static int run(struct check_conf *conf, int argc, char **argv)
         print_help(conf->n_words ? conf->words[conf->help ? 0 : conf->n_words - 1] : "");
         return conf->help || conf->n_words || argc == 1 ? EXIT_SUCCESS : EXIT_FAILURE;
     }
+    if (r == 0 && !conf->fleet)
+        check_conf_erase_urls(conf);
     if (r == 0)
         r = conf->fleet ? execute_fleet(argv, &e)
                         : target_flags_resolve(&conf->target, &conf->set, &e) ?: target_flags_read_password(&conf->target, argv, &e);

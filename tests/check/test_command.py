@@ -228,3 +228,11 @@ def test_the_demo_passes(check):
     done = subprocess.run([demo], env={**os.environ, "TMPDIR": str(check.directory)}, capture_output=True, text=True, check=False)
     assert done.returncode == 0 and "6 of 6 checks held" in done.stdout, done.stdout + done.stderr
     assert list(check.directory.iterdir()) == []
+
+
+def test_a_timer_makes_private_reports_and_readable_metrics(check):
+    usual = check.write("a.rb", "describe(1) { it { should eq 1 } }").stat().st_mode & 0o777
+    check.write("html", "").chmod(0o640)
+    check.run("exec", "a.rb", "--reporter", "json:out/json", "prometheus:out/metrics", "html:html", env={"STEAD_CHECK_UNIT": "a"})
+    modes = [(check.directory / name).stat().st_mode & 0o777 for name in ("out", "out/json", "out/metrics", "html")]
+    assert modes == [0o711, 0o600, usual, 0o640]

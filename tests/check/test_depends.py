@@ -5,6 +5,7 @@ import hashlib
 import http.server
 import json
 import os
+import re
 import shutil
 import ssl
 import subprocess
@@ -237,6 +238,55 @@ def test_credentials_are_used_and_never_shown(site, source):
     assert "sesame" not in site.refusal()
     site.server.login = b"ann:sesame@1"
     assert "sesame" not in f"{site.check.report('p')} {site.lock}" and site.controls() == ["one"]
+
+
+@pytest.mark.parametrize("source, reason", [
+    *((f"{kind}: 'http://{login}@{{0}}/d'", "%2F") for kind in ("git", "url")
+      for login in ("ann:open/sesame", "{0}/sesame", "ann:open@{0}/sesame")),
+    ("git: 'http://{0}/d/.git?token=sesame'", "no query"), ("git: 'ssh://ann:sesame@{0}/d'", "no query")])
+def test_credentials_that_could_go_astray_are_refused(site, source, reason):
+    site.depend(source.format(site.url.removeprefix("http://")))
+    message = site.refusal()
+    assert reason in message and "sesame" not in message and not site.server.paths
+
+
+def test_an_at_sign_in_a_path_is_told_from_credentials(check):
+    cases = {url: url for url in ("https://example.com/@a/b@1.tgz", "file:///job@2/d", "git+ssh://git@example.com/d")}
+    cases |= {"https://open/sesame@example.com/d": "https://...", "https://example.com/d?token=open@sesame": "https://example.com/d"}
+    assert check.statuses("".join(f"describe(Stead::ProfileSource.shown('{url}')) {{ it {{ should eq '{shown}' }} }}\n"
+                                  for url, shown in cases.items())) == ["passed"] * len(cases)
+
+
+def test_a_url_is_erased_from_the_arguments(site):
+    site.check.write("look/controls/a.rb", "describe(file(File.realpath('/proc/self/cmdline'))) { its('content') { should_not match /sesame/ } }")
+    site.check.write("look/inspec.yml", "name: look")
+    shutil.make_archive(site.dir / "www/look", "zip", site.dir / "look")
+    assert site.check.run("exec", f"{site.url}/look.zip?token=sesame", "--strict").returncode == 0
+
+
+@pytest.mark.parametrize("repository", ["www/d", "{0}/d/.git"])
+@pytest.mark.parametrize("revision, control", [("branch: v1", "two"), ("tag: v1", "one"), ("branch: v2", "two")])
+def test_a_branch_and_a_tag_may_have_the_same_name(site, repository, revision, control):
+    site.git("branch", "v1", site.release("two", "v2"))
+    site.git("update-server-info")
+    site.depend(f"git: '{repository.format(site.url)}', {revision}")
+    assert site.controls() == [control]
+
+
+@pytest.mark.parametrize("name", ["DIR", "WORK_TREE", "OBJECT_DIRECTORY", "COMMON_DIR", "QUARANTINE_PATH", "NAMESPACE"])
+def test_the_repository_of_a_git_hook_is_ignored_and_its_settings_are_not(site, name):
+    site.depend(f"git: mirror/d, ref: '{site.first:.9}'")
+    env = {f"GIT_{name}": str(site.dir / "hook"), "GIT_CONFIG_COUNT": "1", "GIT_CONFIG_KEY_0": "url.www.insteadOf", "GIT_CONFIG_VALUE_0": "mirror"}
+    assert list(site.check.controls("p", env=env)) == ["one"] and not (site.dir / "hook").exists()
+
+
+@both
+def test_a_lock_may_have_digests_in_upper_case(site, kind):
+    site.depend(site.sources[kind])
+    site.vendor()
+    site.check.write("p/inspec.lock", re.sub("[0-9a-f]{40,}", lambda digest: digest[0].upper(), json.dumps(site.lock)))
+    site.remove("www", "cache")
+    assert site.controls() == ["one"]
 
 
 def test_https_needs_a_trusted_certificate(site):

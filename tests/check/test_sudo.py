@@ -97,6 +97,7 @@ def test_apply_passes_the_password_on_to_its_profile(host):
     shutil.copy(program("stead-apply"), host.path("/mnt/bin"))
     done = host.run(f"{AS_ANN} stead-apply --command id --profile root.rb --sudo-password-file password -t {TARGETS[1]}")
     assert "uid=0" in done.stdout and "2 successful, 0 failures" in done.stdout, done.stderr
+    assert (done.stdout + done.stderr).count("chmod o-r") == 1
     assert attempts(host) == [PASSWORD] * 2
 
 
@@ -109,3 +110,9 @@ def test_a_password_that_cannot_be_used_is_refused(check, flags, reason):
     check.write("two", "a\nb\n")
     done = check.run("detect", *flags.split())
     assert done.returncode == 1 and reason in done.stderr
+
+
+@pytest.mark.parametrize("mode, warned", [(0o644, True), (0o640, False)])
+def test_a_password_file_that_everybody_can_read_gets_a_warning(check, mode, warned):
+    check.write("password", "a").chmod(mode)
+    assert ("chmod o-r password" in check.run("exec", "none", "--sudo-password-file", "password").stderr) == warned

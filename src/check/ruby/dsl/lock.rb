@@ -30,7 +30,7 @@ module Stead
         bytes, pin = fetch(source, {})
         Files.unpack(mount_point(File.basename(source.to_s), pin), bytes)
       rescue FileError => e
-        raise FileError, "#{source}: #{e.message}"
+        raise FileError, "#{ProfileSource.shown(url)}: #{e.message}"
       end
 
       # Returns the path under which a fetched archive's files appear, also in messages.
@@ -97,7 +97,8 @@ module Stead
     end
 
     def pin_of(record)
-      record && record['resolved_source'].is_a?(Hash) ? record['resolved_source'] : {}
+      pin = record && record['resolved_source'].is_a?(Hash) ? record['resolved_source'] : {}
+      pin.transform_values { |value| value.to_s.match?(ProfileSource::DIGEST) ? value.to_s.downcase : value }
     end
 
     def check_declaration(source, locked)
@@ -168,7 +169,8 @@ module Stead
       point = ProfileLock.mount_point(entry['name'], pin.transform_values(&:to_s))
       root = Files.unpack(point, bytes)
       digest = Files.digest(point)
-      raise ProfileSource::Changed, 'the files differ from those that were locked' unless [nil, digest].include?(locked['content_sha256'])
+      wanted = (locked['content_sha256'] || digest).to_s.downcase
+      raise ProfileSource::Changed, 'the files differ from those that were locked' if digest != wanted
 
       @archives[archive_names(pin)[bytes.start_with?('PK') ? 1 : 0]] = bytes
       [entry['git'] || entry['relative_path'] ? inner_directory(entry, point) : root,

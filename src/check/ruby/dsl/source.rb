@@ -5,7 +5,12 @@ module Stead
     # The content is not what was pinned.
     class Changed < FileError; end
 
-    USERINFO = %r{(?<=://)([^/]*|[^/@\[:]*:(?!\d+/)[^@]*)@}.freeze # The second form has a slash in its password.
+    USERINFO = %r{(?<=://)([^/]*)@}.freeze
+    # An @ after a slash may end a password that has a slash, unless a plain domain name comes first.
+    AMBIGUOUS = %r{(?<=://)(?![\w-]+\.[\w.-]+/)[^/]+/.*@.*}.freeze
+    # git sets these for a hook. They describe the caller's repository, whereas GIT_SSH_COMMAND and its like must apply.
+    REPOSITORY_VARIABLES = %w[GIT_ALTERNATE_OBJECT_DIRECTORIES GIT_COMMON_DIR GIT_DIR GIT_GRAFT_FILE GIT_INDEX_FILE GIT_NAMESPACE
+                              GIT_OBJECT_DIRECTORY GIT_QUARANTINE_PATH GIT_SHALLOW_FILE GIT_WORK_TREE].freeze
     PUBLIC_PARAMETER = /\A(?:at|format|path|ref|ref_type|sha|version)=/.freeze # Any other may be a token.
     DIGEST = /\A(?:\h{40}|\h{64})\z/.freeze
     REVISIONS = %w[ref commit branch tag].freeze # The first one that is given counts.
@@ -17,12 +22,15 @@ module Stead
 
       # Returns a URL without its credentials.
       def shown(url)
-        base, _, query = url.sub(USERINFO) { |user| url.start_with?('ssh:') ? "#{user[/[^:@]*/]}@" : '' }.partition('?')
+        url = url.sub(AMBIGUOUS, '...')
+        base, _, query = url.sub(USERINFO) { |user| url.start_with?('ssh:', 'git+ssh:') ? "#{user[/[^:@]*/]}@" : '' }.partition('?')
         [base, query.split('&').grep(PUBLIC_PARAMETER).join('&')].reject(&:empty?).join('?')
       end
     end
 
     def initialize(entry, url)
+      raise FileError, 'the URL is ambiguous: write / in a password as %2F, and @ after the host as %40' if url.match?(AMBIGUOUS)
+
       @entry = entry
       userinfo = url.match?(/\Ahttps?:/i) && url[USERINFO, 1]
       @url = userinfo ? url.sub(USERINFO, '') : url
@@ -68,13 +76,18 @@ module Stead
       Main.complain("fetching #{self}") if $stderr.tty?
     end
 
+    def capture(argv, input, variables = {})
+      environment = ENV.to_h.merge(variables).filter_map { |name, value| "#{name}=#{value}" unless REPOSITORY_VARIABLES.include?(name) }
+      Stead.capture(argv, environment, input)
+    end
+
     # The credentials are in no argument, and go only to the server that the URL names.
     def git(*arguments, input: '')
       helper = "credential.#{@url[%r{\A\w+://[^/]*}]}.helper=!f() { printenv STEAD_GIT_LOGIN; }; f"
       options = @user ? ['-c', 'credential.helper=', '-c', helper] : []
       options << "--git-dir=#{@repository}" if @repository
-      Stead.capture(['git', *options, *arguments],
-                    ['GIT_TERMINAL_PROMPT=0', "STEAD_GIT_LOGIN=username=#{@user}\npassword=#{@password}"], input)
+      capture(['git', *options, *arguments], input,
+              { 'GIT_TERMINAL_PROMPT' => '0', 'STEAD_GIT_LOGIN' => "username=#{@user}\npassword=#{@password}" })
     rescue FileError => e
       raise FileError, e.message.split.map { |word| ProfileSource.shown(word) }.join(' ')
     end
@@ -126,7 +139,7 @@ module Stead
       announce
       program = "#{File.dirname(File.realpath('/proc/self/exe'))}/stead-check-download"
       authorization = @user && "Basic #{["#{@user}:#{@password}"].pack('m0')}"
-      bytes = verify(Stead.capture([program], [], "#{url}\n#{authorization}\n"), pin)
+      bytes = verify(capture([program], "#{url}\n#{authorization}\n"), pin)
       store(Stead.sha256(bytes), bytes)
       bytes
     end
@@ -145,6 +158,9 @@ module Stead
     end
 
     def fetch(pin)
+      # git cannot use these, and would show them in its arguments.
+      raise FileError, 'a git URL has no query, and a password only with https:// or http://' if @url != shown
+
       commit = [pin['ref'].to_s, revision.downcase].grep(DIGEST).first
       bytes = commit && cached("#{commit}.pack") { |pack| in_repository { git('index-pack', '--stdin', input: pack) && archive(commit) } }
       bytes ||= in_repository { archive(commit = download(commit)) }
@@ -190,7 +206,7 @@ module Stead
     end
 
     def fetch_commit(name)
-      git('fetch', '--quiet', '--no-auto-gc', '--depth=1', '--', @url, name)
+      git('fetch', '--quiet', '--no-auto-gc', '--depth=1', '--', @url, qualified(name))
       commit_of('FETCH_HEAD')
     rescue FileError
       # An abbreviated commit needs the whole history, and so does a server that cannot send a single commit.
@@ -199,9 +215,17 @@ module Stead
       commit_of(name == 'HEAD' ? 'FETCH_HEAD' : name)
     end
 
-    def commit_of(name)
-      git('rev-parse', '--verify', "#{name}^{commit}").chomp
+    # git would prefer a tag of the same name.
+    def qualified(name)
+      kind == 'branch' && name == revision ? "refs/heads/#{name}" : name
+    end
+
+    # As in InSpec, `branch` may name a tag if there is no such branch.
+    def commit_of(name, ref = qualified(name))
+      git('rev-parse', '--verify', "#{ref}^{commit}").chomp
     rescue FileError
+      return commit_of(name, name) if ref != name
+
       raise name == revision ? FileError : Changed, "the repository has no #{name}"
     end
   end

@@ -97,12 +97,16 @@ module Stead
       name == 'cli' ? CliReporter.new(color?(path)) : Stead.const_get(REPORTERS[name]).new
     end
 
+    # A timer's reports quote what only root can read. The unit cannot set the umask, since an exporter has to read the metrics.
     def write(reporter, path, outcomes)
+      mask = File.umask(File.umask | 0o066) if ENV['STEAD_CHECK_UNIT'] && !reporter.is_a?(PrometheusReporter)
       Stead.write_file(path, reporter.render(outcomes))
       true
     rescue FileError => e
       Main.complain(e.message)
       false
+    ensure
+      File.umask(mask) if mask
     end
 
     def color?(path)
