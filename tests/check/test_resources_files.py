@@ -220,6 +220,7 @@ def test_repositories(host):
         yum.repo('extra') | not be_enabled
         yum.repo('none') | not exist
     """)
+    host.expect("yum.repo('none') | baseurl | match(/^http:/)", ["failed", "failed"], flags="--strict")
 
 
 def test_configuration_files(host):
