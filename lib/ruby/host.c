@@ -1,6 +1,7 @@
 #include "ruby/host.h"
 
 #include <mruby/irep.h>
+#include <mruby/proc.h>
 
 #include "runner/targets.h"
 #include "wire/config/yaml.h"
@@ -106,6 +107,7 @@ int host_open(void (*define)(mrb_state *), const uint8_t *bytecode, mrb_state **
     /* Nearly all that is loaded stays alive, so collecting meanwhile would only cost time. */
     mrb->gc.disabled = true;
     target_define(mrb);
+    host_core_define(mrb);
     host_data_define(mrb);
     host_regexp_define(mrb);
     host_system_define(mrb);
@@ -131,6 +133,15 @@ struct arena *host_scratch(mrb_state *mrb)
 
     arena_reset(a);
     return a;
+}
+
+const mrb_irep *host_code_of(const struct RProc *p)
+{
+#ifdef MRB_PROC_ALIAS
+    while (p && MRB_PROC_ALIAS_P(p))
+        p = p->upper;
+#endif
+    return p && !MRB_PROC_CFUNC_P(p) ? p->body.irep : NULL;
 }
 
 void host_raise(mrb_state *mrb, const char *module, const char *name, const char *message)

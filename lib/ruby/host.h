@@ -49,6 +49,9 @@ struct arena *host_scratch(mrb_state *mrb);
 _Noreturn void host_raise(mrb_state *mrb, const char *module, const char *name,
                           const char *message);
 
+/* Returns the bytecode of a method or block, or NULL if p is NULL or is written in C. */
+const struct mrb_irep *host_code_of(const struct RProc *p);
+
 /* A view of a Ruby string, which is valid until that is changed or collected. */
 static inline struct slice host_slice(mrb_value string)
 {
@@ -68,6 +71,7 @@ static inline mrb_value host_string_or_nil(mrb_state *mrb, const char *s)
 mrb_value host_json_to_ruby(mrb_state *mrb, const struct json *v);
 
 /* Each of these defines the methods of the file with the same name. */
+void host_core_define(mrb_state *mrb);
 void host_data_define(mrb_state *mrb);
 void host_regexp_define(mrb_state *mrb);
 void host_system_define(mrb_state *mrb);

@@ -1,6 +1,4 @@
-/* JSON and YAML for Ruby, on the parsers of lib/wire, and some methods that replace those of mruby.
- */
-#include <float.h>
+/* JSON and YAML for Ruby, on the parsers of lib/wire. */
 #include <math.h>
 
 #include "ruby/host.h"
@@ -68,16 +66,18 @@ static void append_string(mrb_state *mrb, mrb_value out, mrb_value value)
     struct slice rest = host_slice(mrb_obj_as_string(mrb, value));
     char chunk[512];
 
-    mrb_str_cat_lit(mrb, out, "\"");
-    while (rest.n)
-        mrb_str_cat(mrb, out, chunk, json_escape(&rest, 0, chunk, sizeof chunk));
-    mrb_str_cat_lit(mrb, out, "\"");
+    chunk[0] = '"';
+    for (size_t n = 1; n || rest.n; n = 0) {
+        n += json_escape(&rest, 0, chunk + n, sizeof chunk - 2);
+        chunk[n] = '"';
+        mrb_str_cat(mrb, out, chunk, rest.n ? n : n + 1);
+    }
 }
 
 static void append_value(mrb_state *mrb, mrb_value out, mrb_value value, unsigned depth)
 {
     bool is_hash = mrb_hash_p(value);
-    mrb_value items;
+    mrb_value keys, items;
     int mark;
 
     if (mrb_nil_p(value)) {
@@ -95,20 +95,18 @@ static void append_value(mrb_state *mrb, mrb_value out, mrb_value value, unsigne
     }
     if (depth >= JSON_DEPTH_MAX)
         host_raise(mrb, "JSON", "GeneratorError", "the value is nested too deeply");
-    items = is_hash ? mrb_hash_keys(mrb, value) : value;
+    keys = is_hash ? mrb_hash_keys(mrb, value) : value;
+    items = is_hash ? mrb_hash_values(mrb, value) : value;
     mark = mrb_gc_arena_save(mrb);
     mrb_str_cat_cstr(mrb, out, is_hash ? "{" : "[");
     for (mrb_int i = 0; i < RARRAY_LEN(items); i++) {
-        mrb_value item = mrb_ary_entry(items, i);
-
         if (i)
             mrb_str_cat_lit(mrb, out, ",");
         if (is_hash) {
-            append_string(mrb, out, item);
+            append_string(mrb, out, mrb_ary_entry(keys, i));
             mrb_str_cat_lit(mrb, out, ":");
-            item = mrb_hash_get(mrb, value, item);
         }
-        append_value(mrb, out, item, depth + 1);
+        append_value(mrb, out, mrb_ary_entry(items, i), depth + 1);
         mrb_gc_arena_restore(mrb, mark);
     }
     mrb_str_cat_cstr(mrb, out, is_hash ? "}" : "]");
@@ -173,60 +171,10 @@ static mrb_value ruby_yaml_load_stream(mrb_state *mrb, mrb_value self)
     return documents;
 }
 
-/* mruby has this only in Ruby, where it took a sixth of a run. */
-static mrb_value array_include(mrb_state *mrb, mrb_value self)
-{
-    mrb_value wanted = mrb_get_arg1(mrb);
-
-    for (mrb_int i = 0; i < RARRAY_LEN(self); i++)
-        if (mrb_equal(mrb, mrb_ary_entry(self, i), wanted))
-            return mrb_true_value();
-    return mrb_false_value();
-}
-
-/* Gives the shortest text that mruby reads as this value. Its floats lack the last two bits, so
- * that its own to_s writes 9.1 as 9.09999999999999.
- */
-static mrb_value float_to_s(mrb_state *mrb, mrb_value self)
-{
-    const double value = mrb_float(self);
-    char digits[32];
-
-    if (!isfinite(value))
-        return mrb_str_new_cstr(mrb, isnan(value) ? "NaN" : value < 0 ? "-Infinity" : "Infinity");
-    for (int precision = fabs(value) < 1e14 ? 14 : 15; precision <= DBL_DECIMAL_DIG; precision++) {
-        (void)snprintf(digits, sizeof digits, "%.*g", precision, value);
-        const double read = mrb_str_to_dbl(mrb, mrb_str_new_cstr(mrb, digits), false);
-        if (mrb_float(mrb_float_value(mrb, read)) == value)
-            break;
-    }
-    const size_t mantissa = strcspn(digits, "e");
-    const mrb_value text = mrb_str_new(mrb, digits, (mrb_int)mantissa);
-
-    mrb_str_cat_cstr(mrb, text, strchr(digits, '.') ? "" : ".0");
-    return mrb_str_cat_cstr(mrb, text, digits + mantissa);
-}
-
-/* mruby 3.1 compares two integers as floats, which cannot tell large neighbors apart. */
-static mrb_value integer_compare(mrb_state *mrb, mrb_value self)
-{
-    const mrb_value other = mrb_get_arg1(mrb);
-
-    if (!mrb_integer_p(self) || !mrb_integer_p(other))
-        return mrb_funcall_argv(mrb, self, HOST_SYMBOL(mrb, "__compare"), 1, &other);
-    return mrb_fixnum_value((mrb_integer(self) > mrb_integer(other)) -
-                            (mrb_integer(self) < mrb_integer(other)));
-}
-
 void host_data_define(mrb_state *mrb)
 {
     struct RClass *json = mrb_define_module(mrb, "JSON"), *yaml = mrb_define_module(mrb, "YAML");
 
-    mrb_define_method(mrb, mrb->array_class, "include?", array_include, MRB_ARGS_REQ(1));
-    mrb_define_alias(mrb, mrb->integer_class, "__compare", "<=>");
-    mrb_define_method(mrb, mrb->integer_class, "<=>", integer_compare, MRB_ARGS_REQ(1));
-    mrb_define_method(mrb, mrb->float_class, "to_s", float_to_s, MRB_ARGS_NONE());
-    mrb_define_method(mrb, mrb->float_class, "inspect", float_to_s, MRB_ARGS_NONE());
     mrb_define_class_method(mrb, json, "__parse", ruby_json_parse, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, json, "generate", ruby_json_generate, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, yaml, "load_stream", ruby_yaml_load_stream, MRB_ARGS_REQ(1));

@@ -156,12 +156,8 @@ static mrb_value regexp_groups(mrb_state *mrb, mrb_value self)
 
 static mrb_sym file_of(const struct RProc *p)
 {
-#ifdef MRB_PROC_ALIAS
-    while (p && MRB_PROC_ALIAS_P(p))
-        p = p->upper;
-#endif
-    const mrb_irep_debug_info *info =
-        p && !MRB_PROC_CFUNC_P(p) && p->body.irep ? p->body.irep->debug_info : NULL;
+    const mrb_irep *code = host_code_of(p);
+    const mrb_irep_debug_info *info = code ? code->debug_info : NULL;
 
     return info && info->flen ? info->files[0]->filename_sym : 0;
 }

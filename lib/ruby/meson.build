@@ -8,8 +8,8 @@ dep_mruby = declare_dependency(compile_args: mruby_args + '-DMRB_NO_PRESYM',
 
 embed_ruby = [find_program('../../scripts/embed-ruby'), mrbc]
 ruby_deps = [dep_json, dep_mruby, dep_pcre2, dep_runner, dep_yaml]
-lib_ruby = static_library('ruby_host', 'command.c', 'dialect.c', 'host.c', 'host_data.c', 'host_regexp.c', 'host_system.c', 'syntax.c',
-  include_directories: inc, dependencies: ruby_deps)
+lib_ruby = static_library('ruby_host', 'command.c', 'dialect.c', 'host.c', 'host_core.c', 'host_data.c', 'host_regexp.c',
+  'host_system.c', 'syntax.c', include_directories: inc, dependencies: ruby_deps)
 dep_ruby = declare_dependency(link_with: lib_ruby, dependencies: ruby_deps)
 
 ruby_core = files('core/regexp.rb', 'core/string.rb', 'core/kernel.rb', 'core/data.rb', 'core/output.rb')

@@ -7,6 +7,8 @@
 #include <mruby/irep.h>
 #include <mruby/proc.h>
 
+#include <mruby/debug.h> /* It needs proc.h before it. */
+
 #include "check/fetch.h"
 #include "check/formats.h"
 #include "check/goss.h"
@@ -60,6 +62,25 @@ static mrb_value stead_evaluate(mrb_state *mrb, mrb_value self)
     mrb_proc_ptr(code)->c = mrb->proc_class;
     MRB_PROC_SET_TARGET_CLASS(mrb_proc_ptr(code), mrb_class_ptr(module));
     return mrb_yield_with_class(mrb, code, 0, NULL, receiver, mrb_class_ptr(module));
+}
+
+/* Stead.__caller_in(files) returns the file and line of the innermost call in one of a Hash's keys,
+ * or nil. Kernel#caller would make a text for every frame. */
+static mrb_value stead_caller_in(mrb_state *mrb, mrb_value self)
+{
+    const mrb_value files = mrb_ensure_hash_type(mrb, mrb_get_arg1(mrb));
+
+    for (const mrb_callinfo *call = mrb->c->ci; call-- > mrb->c->cibase;) {
+        const mrb_irep *code = host_code_of(call->proc);
+        if (!code || !call->pc)
+            continue;
+        const uint32_t offset = (uint32_t)(call->pc - 1 - code->iseq);
+        const mrb_value file = host_string_or_nil(mrb, mrb_debug_get_filename(mrb, code, offset));
+        if (mrb_hash_key_p(mrb, files, file))
+            return mrb_assoc_new(mrb, file,
+                                 mrb_fixnum_value(mrb_debug_get_line(mrb, code, offset)));
+    }
+    return mrb_nil_value();
 }
 
 /* Returns the constants, resources and needs of each unit. */
@@ -190,6 +211,7 @@ void check_define(mrb_state *mrb)
     mrb_define_class_method(mrb, stead, "unpack", stead_unpack, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, stead, "compile", stead_compile, MRB_ARGS_REQ(2));
     mrb_define_class_method(mrb, stead, "evaluate", stead_evaluate, MRB_ARGS_REQ(3));
+    mrb_define_class_method(mrb, stead, "__caller_in", stead_caller_in, MRB_ARGS_REQ(1));
     mrb_define_class_method(mrb, stead, "__units", stead_units, MRB_ARGS_NONE());
     mrb_define_class_method(mrb, stead, "__unit", stead_unit, MRB_ARGS_REQ(1));
     mrb_define_method(mrb, mrb->module_class, "method_added", module_method_added, MRB_ARGS_REQ(1));

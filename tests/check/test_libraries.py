@@ -30,6 +30,7 @@ VALUES = [
     (r"parse_config('a b c', assignment_re: /(.) (.) (.)/, key_vals: 2).a", "%w[b c]"),
     ("[os[:family_hierarchy].last, os.supported?([{ platform: 'linux' }]), os.supported?([{ platform: 'aix' }])]", "['os', true, false]"),
     ("linux_kernel_parameter('kernel.ostype').value", "'Linux'"),
+    ("passwd.params[0]['user'].clear && passwd.params.clear && passwd.users[0]", "'root'"),
     ("passwd.users('root').entries[0].values[0]", "'root'"),
 ]
 

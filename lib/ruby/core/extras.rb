@@ -78,7 +78,12 @@ class Hash
   alias __plain_merge merge
   alias __plain_transform_keys transform_keys
 
-  def merge(other = {}, *more, &block) = more.empty? ? __plain_merge(other, &block) : merge(other, &block).merge(*more, &block)
+  # A subclass may convert keys in its own []=, which __merged does not call.
+  def merge(other = {}, *more, &block)
+    merged = block || !instance_of?(Hash) ? __plain_merge(other, &block) : __merged(other)
+    more.empty? ? merged : merged.merge(*more, &block)
+  end
+
   def assoc(key) = to_a.assoc(key)
   def rassoc(value) = to_a.rassoc(value)
 

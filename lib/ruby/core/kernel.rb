@@ -69,7 +69,7 @@ module Enumerable
 end
 
 class Array
-  # mruby's own versions of these three are made for any Enumerable, and take several times as long.
+  # mruby's own versions of the methods up to `zip` are made for any Enumerable, and take several times as long.
   def map
     return to_enum(:map) unless block_given?
 
@@ -93,6 +93,27 @@ class Array
     i = 0
     i += 1 until i >= size || yield(self[i])
     i < size ? self[i] : fallback&.call
+  end
+
+  def select
+    return to_enum(:select) unless block_given?
+
+    result = []
+    i = -1
+    while (i += 1) < size
+      item = self[i]
+      result << item if yield(item)
+    end
+    result
+  end
+
+  def reject() = block_given? ? select { |item| !yield(item) } : to_enum(:reject)
+
+  def zip(*others, &block)
+    return super if block || others.size != 1 || !others[0].is_a?(Array)
+
+    i = -1
+    map { |item| [item, others[0][i += 1]] }
   end
 
   def sort_by!(&block)
@@ -122,6 +143,12 @@ class Hash
     alias_method :"__pairs_#{name}", name
     define_method(name) { |&block| block ? __send__(:"__pairs_#{name}") { |key, value| block.call(key, value) } : to_enum(name) }
   end
+end
+
+# mruby 3.1 takes a list or mapping that occurs twice for one that contains itself, and shows it as [...].
+[Array, Hash].select { |type| type.method_defined?(:_inspect) }.each do |type|
+  type.alias_method :__plain_inspect, :_inspect
+  type.define_method(:_inspect) { |outer| __plain_inspect(outer.dup) }
 end
 
 class Range

@@ -181,7 +181,7 @@ static size_t decoded_max(struct slice raw)
     size_t n = raw.n;
 
     while (raw.n) {
-        size_t len = utf8_char_len(raw);
+        size_t len = raw.p[0] < 0x80 ? 1 : utf8_char_len(raw);
         if (len == 0)
             n += 2;
         raw = slice_skip(raw, len ? len : 1);
@@ -207,6 +207,10 @@ static int decode(struct reader *r, struct slice raw, struct slice *ret)
                                                    : "one of \"\\/bfnrt or u and four hex digits");
             }
             p = next;
+            continue;
+        }
+        if (*p < 0x80) {
+            *out++ = *p++;
             continue;
         }
         size_t len = utf8_char_len(slice_of(p, (size_t)(end - p)));

@@ -32,8 +32,8 @@ module Stead
 
       # Returns the file and line of the profile's code that is being run, or nil.
       def position
-        caller(0).each { |frame| locate(frame)&.then { |found| return found } }
-        nil
+        path, line = Stead.__caller_in(@files)
+        path && [path, @files[path].first_line(line)]
       end
 
       # Returns the file and line of a frame, if it lies in a profile.

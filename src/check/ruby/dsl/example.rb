@@ -79,6 +79,8 @@ module Stead
     PRIVATE = %w[binding caller catch eval fail format gets lambda loop open p pp print printf proc puts raise rand
                  require sleep sprintf srand throw warn].freeze
 
+    SYMBOLS = Hash.new { |all, name| all[name] = name.to_sym } # mruby's to_sym may search its whole table.
+
     class << self
       attr_reader :__entries, :__text, :__described
 
@@ -103,7 +105,7 @@ module Stead
       end
 
       def __hooks(kind)
-        outer = self == Example ? [] : superclass.__hooks(kind)
+        outer = superclass.__entries ? superclass.__hooks(kind) : []
         @__hooks ? outer + @__hooks.fetch(kind, []) : outer
       end
 
@@ -296,7 +298,7 @@ module Stead
       raise NoMethodError.new("the value is nil, which has no '#{name}'", name.to_sym) if value.nil? && !value.respond_to?(name)
 
       hidden = PRIVATE.include?(name) && Object.method_defined?(name) && [Kernel, Object].include?(value.method(name).owner)
-      hidden ? value.method_missing(name.to_sym) : value.__send__(name)
+      hidden ? value.method_missing(name.to_sym) : value.__send__(SYMBOLS[name])
     end
 
     def __step(owner)

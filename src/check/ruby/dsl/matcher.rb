@@ -99,7 +99,7 @@ module Stead
     end
 
     def description
-      "#{@name.tr('_', ' ')}#{Stead.show_list(all_arguments)}"
+      @description ||= "#{@name.tr('_', ' ')}#{Stead.show_list(all_arguments)}"
     end
 
     def failure_message

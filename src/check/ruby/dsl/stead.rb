@@ -21,15 +21,20 @@ module Stead
 
     # Sends a request to the runner (docs/formats/runner.md), and returns the response's head with its "body".
     def call(operation, **members)
+      response = cached_response(operation, members)
+      raise TargetError.new(response['message'].to_s, response['error'].to_s) if response.key?('error')
+
+      __copy_response(response)
+    end
+
+    # The response is shared with later callers, and may be an error. This changes `members`.
+    def cached_response(operation, members)
       raise Example::Skipped if waived && operation.to_s == 'run'
 
       cached = members.delete(:cache) != false && !options['no-backend-cache']
       body = members.delete(:body).to_s
       request = encode(operation.to_s, members)
-      response = cached ? @responses[request + body] ||= __request(request, body) : __request(request, body)
-      raise TargetError.new(response['message'].to_s, response['error'].to_s) if response.key?('error')
-
-      __copy_response(response)
+      cached ? @responses[request + body] ||= __request(request, body) : __request(request, body)
     end
 
     def facts

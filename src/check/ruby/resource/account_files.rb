@@ -13,6 +13,8 @@ module Inspec::Resources
   class AccountFile < Inspec.resource(1)
     include FileReader
 
+    PARSED = {}
+
     def initialize(path = nil)
       @path = (path || default_path).to_s
       content
@@ -23,20 +25,25 @@ module Inspec::Resources
     def to_s() = @path
     def resource_id() = @path
 
-    def params() = @params ||= lines.map { |line| parse_line(line) }
+    # Profiles name these resources in loops over all users, so each text is parsed only once.
+    def params
+      @params ||= Stead.__copy_response(PARSED[[self.class, content]] ||= lines.map { |line| parse_line(line) }).each { |row| conceal(row) }
+    end
 
     # Returns the first row with that name, without the cost of parsing the others.
     def row_of(name)
       line = content[/^#{Regexp.escape(name)}:.*/]
-      line && parse_line(line)
+      line && conceal(parse_line(line))
     end
 
     private
 
     # Empty fields at the end of a line are nil. The C library skips blanks at its start.
-    def parse_line(line)
-      row = field_names.zip(line.lstrip.split(':')).to_h
-      row.merge('password' => Stead::PasswordHash.new(row['password'].to_s))
+    def parse_line(line) = field_names.zip(line.lstrip.split(':')).to_h
+
+    def conceal(row)
+      row['password'] = Stead::PasswordHash.new(row['password'].to_s)
+      row
     end
   end
 

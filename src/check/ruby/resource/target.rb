@@ -33,14 +33,14 @@ module Stead
       # Returns the response, or nil if the request fails with one of the errors in `expected`.
       def request(op, members = {}, expected = [])
         Unproven.reading
-        members = members.merge(cache: false) if @afresh
-        Stead.call(op, **members)
-      rescue Stead::TargetError => e
-        check_absence(members[:path]) if e.errno == 'ENOENT' && members[:path]
-        return nil if expected.include?(e.errno)
+        response = Stead.cached_response(op, @afresh ? members.merge(cache: false) : members.dup)
+        errno = response['error'] or return Stead.__copy_response(response)
+        check_absence(members[:path]) if errno == 'ENOENT' && members[:path]
+        return nil if expected.include?(errno)
 
+        message = response['message'].to_s
         subject = members[:path] || members[:pattern] || members[:name] || members[:argv]&.first
-        unknown(subject && !e.message.include?(subject.to_s) ? "#{subject}: #{e.message}" : e.message)
+        unknown(subject && !message.include?(subject.to_s) ? "#{subject}: #{message}" : message)
       end
 
       # A file of the kernel is only missing if its file system is there, and JSON cannot carry every name.
