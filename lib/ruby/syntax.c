@@ -322,8 +322,8 @@ static void mend_module_functions(const struct context *c, mrb_ast_node *stateme
     }
 }
 
-/* mruby overwrites keywords without other arguments on their way to method_missing. So they become
- * `**($__keywords = [name, keywords]).last`, from which the program can restore them. */
+/* On their way to method_missing, mruby overwrites keywords that come alone or after a splat. So
+ * all become `**($__keywords = [name, keywords]).last`, from which the program can restore them. */
 static void keep_keywords(const struct context *c, mrb_ast_node *name, mrb_ast_node *keywords)
 {
     mrb_ast_node *pair = NODE(c, N_ARRAY, leaf(c, N_SYM, name), leaf(c, N_HASH, keywords->cdr));
@@ -339,8 +339,6 @@ static void mend_call(const struct context *c, mrb_ast_node *node)
 
     if (name == NAME(c, "=~") && is(at(node, 1), N_REGX))
         mend_named_groups(c, node);
-    else if (keywords && (!values || is(values->car, N_SPLAT)))
-        keep_keywords(c, name, keywords);
     /* Without a block, even &nil, mruby bypasses a class's own versions of these. */
     else if ((name == NAME(c, "[]") || name == NAME(c, "nil?")) && !cell_at(at(node, 3), 2))
         cell_at(node, 3)->car =
@@ -350,6 +348,8 @@ static void mend_call(const struct context *c, mrb_ast_node *node)
 /* Changes a node whose children have been mended. */
 static void mend(const struct context *c, mrb_ast_node *node)
 {
+    if ((is(node, N_CALL) || is(node, N_SCALL) || is(node, N_FCALL)) && at(at(node, 3), 1))
+        keep_keywords(c, at(node, 2), at(at(node, 3), 1));
     if (is(node, N_WHILE) || is(node, N_UNTIL)) {
         mend_loop(c, node);
     } else if (is(node, N_ZSUPER)) {

@@ -110,22 +110,25 @@ static mrb_value stead_unit(mrb_state *mrb, mrb_value self)
     return mrb_load_irep_cxt(mrb, ruby_units[index].bytecode, &context);
 }
 
-/* Returns the keywords that ruby/syntax.c has kept for a call with a receiver, or raises. */
-static mrb_value take_keywords(mrb_state *mrb, mrb_value name)
+/* Returns the keywords that ruby/syntax.c has kept for this call, else those that have arrived. */
+static mrb_value take_keywords(mrb_state *mrb, mrb_value name, mrb_value arrived)
 {
     const mrb_value kept = mrb_gv_get(mrb, HOST_SYMBOL(mrb, "$__keywords"));
 
-    if (!mrb_array_p(kept) || !mrb_obj_eq(mrb, mrb_ary_entry(kept, 0), name))
+    mrb_gv_remove(mrb, HOST_SYMBOL(mrb, "$__keywords"));
+    if (mrb_array_p(kept) && mrb_obj_eq(mrb, mrb_ary_entry(kept, 0), name))
+        return mrb_ary_entry(kept, 1);
+    if (!mrb_hash_p(arrived))
         mrb_raisef(mrb, mrb_class_get_under(mrb, mrb_module_get(mrb, "Stead"), "ProfileError"),
                    "'%v' is not defined, and method_missing cannot receive keywords alone: check "
                    "the name, or put the keywords in braces",
                    name);
-    mrb_gv_remove(mrb, HOST_SYMBOL(mrb, "$__keywords"));
-    return mrb_ary_entry(kept, 1);
+    return arrived;
 }
 
 /* If a missing method is called with keywords alone, mruby 3.1 to 3.3 overwrite them with the array
- * of the other arguments. A filter such as where(name: 'x') would then select everything. */
+ * of the other arguments, and after a splat 3.1 takes a stale value from the stack. A filter such
+ * as where(name: 'x') would then select the wrong rows. */
 static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
 {
     const mrb_callinfo *call = mrb->c->ci;
@@ -140,8 +143,8 @@ static mrb_value guarded_method_missing(mrb_state *mrb, mrb_value self)
         return mrb_funcall_with_block(mrb, self, HOST_SYMBOL(mrb, "__method_missing"), argc, argv,
                                       block);
     }
-    if (call->n == ARGUMENTS_PACKED && call->nk == ARGUMENTS_PACKED && !mrb_hash_p(call->stack[2]))
-        call->stack[2] = take_keywords(mrb, mrb_ary_entry(call->stack[1], 0));
+    if (call->n == ARGUMENTS_PACKED && call->nk == ARGUMENTS_PACKED)
+        call->stack[2] = take_keywords(mrb, mrb_ary_entry(call->stack[1], 0), call->stack[2]);
     return mrb_exec_irep(mrb, self, mrb_proc_ptr(mrb_proc_cfunc_env_get(mrb, 0)));
 }
 

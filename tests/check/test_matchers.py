@@ -103,7 +103,7 @@ MISTAKES = [
     ("describe thing do it { should_not be_within(1) } end", "needs .of"),
     ("describe thing do it { should_not be_broken.by('x') } end", "has no '.by'"),
     ("describe thing do it { should_not match(/x/) } end", "name a property"),
-    ("describe settings.instance_eval { where(name: 1) } do it { should be_nil } end", "cannot receive keywords alone"),
+    ("describe settings.where(name: 1, &{}.merge(a: 1)[:b]) do it { should be_nil } end", "cannot receive keywords alone"),
     ("describe thing do it { should exist; raise 'boom' } end", "boom"),
     ("describe thing do it { (should be_borken) rescue nil } end", "unknown matcher"),
     ("describe thing do it { should eq input('unset') } end", "has no value"),
