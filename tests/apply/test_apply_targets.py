@@ -58,6 +58,8 @@ def test_a_rollout_stops_at_the_first_failure(apply, hosts):
     assert "has tested nothing" in apply(flags="--profile=test.rb --reporter json:r.json", status=4)
     assert json.loads(apply.read("r.json"))["nodes"][0]["failed"] == 1
     apply.write("test.rb", "describe(")
+    refusal = apply(flags="--profile=http://ann:hunter2@127.0.0.1:1/p.tar.gz", status=1)
+    assert "'depends'" in refusal and "hunter2" not in refusal
     assert "test.rb:1" in apply(step("x"), flags="--profile=test.rb", status=1) and apply.steps() == ""
 
 

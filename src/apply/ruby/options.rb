@@ -23,6 +23,9 @@ module Stead
           other = (others & flags['given']).first
           raise Failure, "--#{flag} does not go with --#{other}" if options[flag] && other
         end
+        # The profile's name stays in the arguments, and goes into reports.
+        raise Failure, "--profile: put a URL with credentials or a query into a local profile's 'depends'" if %r{://.*[@?]}.match?(flags['profile'])
+
         %w[manifest hiera_config config catalog].each { |flag| options[flag] &&= existing(options[flag]) }
         %w[tags skip_tags].each { |flag| options[flag] = options[flag].map { |tag| checked_name(tag.strip.downcase, "--#{flag}") } }
         options['modulepath'] &&= options['modulepath'].split(':').reject(&:empty?).map { |path| File.expand_path(path) }
