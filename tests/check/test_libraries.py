@@ -60,7 +60,10 @@ def test_values(check):
     ("RSpec::Matchers.define(:double) { |n| match { |v| v == twice(n) }; private; def twice(n) = n * 2 }\n"
      "describe(4) { it { should double 2 }; it { should double 3 } }", "passed failed"),
     ("describe(%w[/ test.rb none].map { |path| directory(path).exist? }) { it { should eq [true, false, false] } }", "passed"),
-    ("require 'net/http'\ncontrol('a') { Net::HTTP }", "error"),
+    ("require 'resolv'\ncontrol('a') { Resolv }", "error"),
+    ("describe(1) { around { |test| @n = 1; test.run rescue nil }; it { should eq @n }; it { should eq 2 } }", "passed failed"),
+    ("describe(1) { around { }; it { should eq 1 } }", "error"),
+    ("describe(user('root')) { it { should belong_to_group 'root' }; it { should belong_to_primary_group 'x' } }", "passed failed"),
 ])
 def test_outcomes(check, source, wanted):
     results = check.results(source)
@@ -94,7 +97,7 @@ def test_a_file_sees_the_constants_of_an_earlier_one(check):
     assert outcomes(check.controls("p")["b"]["results"]) == ["passed"]
 
 
-@pytest.mark.parametrize("unknown", ["input('none')", "json('/none').params", "json(command: 'false').params"])
+@pytest.mark.parametrize("unknown", ["puts input('none')", "json('/none').params", "json(command: 'false').params"])
 def test_an_unknown_value_outside_a_control_fails_the_rest_of_its_file(check, unknown):
     a, b, c, computed = (f"control({name}) {{ describe(1) {{ it {{ should eq 1 }} }} }}\n" for name in ("'a'", "'b'", "'c'", "1 + 1"))
     check.write("p/controls/1.rb", f"{a}{unknown}\n{b}")
@@ -107,7 +110,7 @@ def test_an_unknown_value_outside_a_control_fails_the_rest_of_its_file(check, un
     assert check.run("exec", "p", "--controls", "/[2c]/").returncode == 102
 
 
-@pytest.mark.parametrize("mistake", ["file(nil)", "nil.size", "require 'a_gem'", "Inspec::Unknown", "unknown_resource"])
+@pytest.mark.parametrize("mistake", ["file(nil)", "nil.size", "Inspec::Unknown", "unknown_resource"])
 def test_an_error_outside_controls_costs_only_its_file(check, mistake):
     passes = "describe(1) { it { should eq 1 } }"
     check.write("p/controls/1.rb", f"control('a') {{ {passes} }}\ncontrol('both') {{ {passes} }}")
@@ -136,20 +139,6 @@ def test_what_programs_report(check):
         describe(%w[x w].map { |letter| auditd_rules.syscall('chmod').perm(letter).list }) { it { should eq [['exit'], []] } }
         describe(firewalld.service_ports_enabled_in_zone('ssh', 'public')) { it { should eq ['22/tcp'] } }
         """, env={"PATH": str(check.directory / "bin")}) == ["passed"] * 3
-
-
-@pytest.mark.parametrize("need", ["require 'parslet'", "Parslet::Parser"])
-def test_a_library_that_needs_a_gem_fails_the_users_of_its_resource(check, need):
-    library = f"{need}\nclass Own < Inspec.resource(1)\n  name 'file'\nend\n"
-    check.write("p/libraries/own.rb", library)
-    check.write("p/controls/a.rb", """
-        control('a') { describe(file('/none')) { it { should_not exist } } }
-        control('b') { describe(os) { it { should be_linux } } }""")
-    controls = check.controls("p")
-    assert [outcomes(controls[name]["results"]) for name in "ab"] == [["error"], ["passed"]]
-    assert "did not load: p/libraries/own.rb:1" in controls["a"]["results"][0]["message"]
-    check.write("p/libraries/own.rb", library + "RSpec::Matchers.define(:be_linux) { match { false } }")
-    assert check.run("exec", "p").returncode == 102
 
 
 def test_require_takes_a_path(check):
@@ -192,4 +181,4 @@ def test_a_library_uses_the_insides_of_inspec_and_rspec(check):
     assert list(controls) == ["own", "void"] and controls["void"]["impact"] == 0
     assert outcomes(controls["own"]["results"]) == ["passed", "failed", "passed"]
     check.write("p/libraries/more.rb", "RSpec.configure { |c| c.before { } }")
-    assert check.run("exec", "p").returncode == 102
+    assert "(error in p/libraries/more.rb:1)" in check.controls("p")

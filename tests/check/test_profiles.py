@@ -147,8 +147,8 @@ def test_a_mistake_in_inspec_yml_has_its_line(check, metadata, message):
     assert code == 102 and message in said
 
 
-def test_an_exception_outside_controls_fails_the_profile(check):
-    profile(check, "p", controls=f"{PASSES}\ndescribe nothing('x') do end")
+def test_an_exception_before_all_controls_fails_the_profile(check):
+    profile(check, "p", controls=f"title 'x'\nnothing('x')\n{PASSES}")
     assert refusal(check, "p") == (102, "p/controls/a.rb:2: unknown resource, matcher or method 'nothing'")
 
 
@@ -198,7 +198,7 @@ def test_a_wrapper_chooses_controls_of_its_dependency(check, wrapper, expected):
 def test_requiring_an_unknown_control_is_an_error(check):
     profile(check, "base")
     profile(check, "p", "depends:\n- name: base\n  path: ../base\n", "require_controls 'base' do\n control 'x'\nend")
-    assert refusal(check, "p") == (102, "p/controls/a.rb:2: the profile base has no control 'x'")
+    assert check.controls("p")["x"]["results"][0]["message"] == "the profile base has no control 'x'"
 
 
 def test_a_dependency_that_has_failed_is_not_hidden_by_rescue(check):

@@ -11,7 +11,8 @@ from harness.api import ROOT
 
 CASES = [line.replace("⏎", "\n").rsplit(" #=> ", 1)
          for line in pathlib.Path(__file__).with_name("ruby_cases.txt").read_text().splitlines()[1:]]
-LIBRARIES = "base64 csv date digest forwardable ipaddr json ostruct pathname set shellwords time uri yaml"
+LIBRARIES = ("base64 cgi csv date digest erb fileutils forwardable ipaddr json open3 ostruct pathname securerandom set shellwords stringio "
+             "tempfile time timeout tmpdir uri yaml")
 PROGRAM = f"%w[{LIBRARIES}].each {{ |name| require name }}\nvalues = []\n" + "".join(
     f"values << lambda do\n({code}\n).inspect\nrescue Exception => e\n\"raised #{{e.class}}\"\nend.call\n" for code, _ in CASES
 ) + "File.open('values.json', 'w') { |file| file.write(JSON.generate(values)) }\n"

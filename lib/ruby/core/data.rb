@@ -7,10 +7,20 @@ module JSON
   class << self
     def parse(text, options = {})
       value = __parse(text)
+      return __objects(value, options[:object_class]) if options[:object_class]
+
       options[:symbolize_names] ? __symbolize(value) : value
     end
     alias load parse
     alias dump generate
+
+    def load_file(path, options = {}) = parse(Stead.read_file(path), options)
+
+    def __objects(value, kind)
+      return value.map { |item| __objects(item, kind) } if value.is_a?(Array)
+
+      value.is_a?(Hash) ? kind.new.tap { |object| value.each { |key, item| object[key] = __objects(item, kind) } } : value
+    end
 
     def pretty_generate(value, indent = '')
       raise ArgumentError, 'JSON.pretty_generate takes no options here' unless indent.is_a?(String)
@@ -33,7 +43,8 @@ module JSON
 end
 
 module YAML
-  class SyntaxError < StandardError; end
+  Exception = Class.new(StandardError)
+  class SyntaxError < Exception; end
 
   WORDS = { '' => nil, '~' => nil, 'null' => nil, 'true' => true, 'yes' => true, 'on' => true,
             'false' => false, 'no' => false, 'off' => false, '.inf' => Float::INFINITY,

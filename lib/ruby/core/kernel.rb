@@ -218,6 +218,10 @@ class Time
     end
   end
 
+  def utc_offset() = Time.utc(year, month, day, hour, min, sec).to_i - to_i
+  def httpdate() = getutc.strftime('%a, %d %b %Y %T GMT')
+  def xmlschema() = iso8601
+
   def iso8601
     utc? ? strftime('%FT%TZ') : strftime('%FT%T%z').insert(-3, ':')
   end
@@ -231,7 +235,7 @@ class Time
   end
 
   def to_datetime() = DateTime.__at(to_i)
-  def self.iso8601(text) = parse(text)
+  %i[iso8601 xmlschema httpdate rfc2822].each { |name| define_singleton_method(name) { |text| parse(text) } }
   def self.strptime(text, format) = parse(Date.__rearrange(text, format))
 
   # mruby would take the zone for microseconds.
@@ -259,16 +263,19 @@ class File
     false
   end
 
-  def self.readlines(path)
-    read(path).lines
+  def self.readlines(path, chomp: false)
+    read(path).lines.map { |line| chomp ? line.chomp : line }
   end
 end
 
 class Dir
-  def self.glob(pattern)
-    raise ArgumentError, 'Dir.glob does not support **' if pattern.include?('**')
+  def self.glob(pattern, &block)
+    top, deep, rest = pattern.to_s.partition('**/')
+    return Stead.glob(top).tap { |paths| paths.each(&block) if block } if deep.empty?
 
-    Stead.glob(pattern)
+    below = Stead.glob("#{top}*").select { |path| File.directory?(path) && !File.symlink?(path) }
+    paths = glob(top + rest) + below.flat_map { |path| glob("#{path.gsub(/[*?\[{\\]/) { |char| "\\#{char}" }}/**/#{rest}") }
+    block ? paths.sort.each(&block) : paths.sort
   end
 
   def self.[](pattern)

@@ -6,6 +6,7 @@ end
 module Kernel
   def to_yaml() = YAML.dump(self)
   def Pathname(path) = Pathname.new(path)
+  def JSON(value) = value.is_a?(String) ? JSON.parse(value) : JSON.generate(value)
   def URI(text) = URI.parse(text.to_s)
 end
 

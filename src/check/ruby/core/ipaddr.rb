@@ -20,6 +20,8 @@ class IPAddr
   def ipv6?() = !ipv4?
   def loopback?() = %w[127.0.0.0/8 ::1].any? { |network| IPAddr.new(network).include?(to_s) }
   def private?() = %w[10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 fc00::/7].any? { |network| IPAddr.new(network).include?(to_s) }
+  def link_local?() = %w[169.254.0.0/16 fe80::/10].any? { |network| IPAddr.new(network).include?(to_s) }
+  def to_i() = __bits.to_i(2)
   def mask(length) = IPAddr.new("#{self}/#{length}")
   def to_s() = Stead::Address.format(__bits.scan(/.{8}/).map { |byte| byte.to_i(2) }.pack('C*'))
   def inspect() = "#<IPAddr: #{self}/#{prefix}>"

@@ -91,6 +91,14 @@ class Set
   end
   alias >= superset?
 
+  def <(other) = size < other.size && subset?(other)
+  def >(other) = size > other.size && superset?(other)
+  alias proper_subset? <
+  alias proper_superset? >
+  def subtract(items) = tap { items.to_a.each { |item| delete(item) } }
+  def delete_if(&block) = subtract(select(&block))
+  def keep_if(&block) = subtract(reject(&block))
+
   def intersect?(other)
     other.any? { |item| include?(item) }
   end

@@ -73,6 +73,12 @@ Object.remove_const(:Set) if Object.const_defined?(:Set)
 
 class Module
   def const_missing(name)
-    Stead::Units.resolve(self, name) { raise NameError.new("uninitialized constant #{name}", name) }
+    Stead::Units.resolve(self, name) do
+      # A plain `rescue` must not turn what a failed file would have defined into a result.
+      cause = Stead::Code.failures.values.last
+      raise Stead::ProfileError, "uninitialized constant #{name}, after #{cause}" if cause
+
+      raise NameError.new("uninitialized constant #{name}", name)
+    end
   end
 end

@@ -2,12 +2,14 @@ module Stead
   # A profile's Ruby file, compiled.
   class Code
     # `require` has nothing to do for these, since they are built in.
-    BUILT_IN = %w[base64 csv date digest forwardable hashie inspec ipaddr json matchers ostruct pathname pp psych resources rexml rspec
-                  rubygems semverse set shellwords singleton time uri utils yaml English].freeze
+    BUILT_IN = %w[base64 cgi csv date digest erb fileutils forwardable hashie inspec ipaddr json logger matchers net open3 ostruct pathname
+                  pp psych resources rexml rspec rubygems securerandom semverse set shellwords singleton socket stringio tempfile thread
+                  time timeout tmpdir uri utils yaml English].freeze
     # These are missing. Libraries often require them for one rare branch, so only the use of their constants is an error.
-    MISSING = %w[addressable benchmark bigdecimal cgi erb etc faraday fileutils find io logger mixlib monitor net nokogiri open3 open-uri
-                 openssl optparse pry rbconfig resolv securerandom socket stringio strscan syslog tempfile timeout tmpdir tomlrb train
-                 zip zlib].freeze
+    MISSING = %w[active_support addressable benchmark bigdecimal delegate etc faraday find io mixlib monitor nokogiri open-uri
+                 openssl optparse parallel parslet pry rbconfig resolv sslshake strscan syslog tomlrb train zip zlib].freeze
+    LOCAL_USE = /\b(?:File|Dir|IO)\.(?!join|dirname|basename)[a-z]|\bsystem(?:\(| ['"])|\$\?\./.freeze
+    MATCHER_NAME = /(?:\bdefine|matcher)[ (]+['":](\w+)/.freeze
     RESOURCE_NAME = /^[ \t]+name[ (]+['":](\w+)/.freeze
     FRAME = /:\d+(?::in |\z)/.freeze
     BRACKETS = { '{' => '}', '(' => ')', '[' => ']' }.freeze
@@ -15,8 +17,11 @@ module Stead
     @files = {}
     @frames = {}
     @required = {}
+    @failures = {}
 
     class << self
+      attr_reader :failures
+
       def load(path)
         @files[path] ||= new(path)
       end
@@ -52,20 +57,24 @@ module Stead
         @required[path] = true
         load(path).run(Library.new, Object)
         true
-      rescue LoadError, NameError => e
-        disable_resources(load(path).text, e)
+      rescue StandardError, ScriptError => e
+        disable(Files.text(path), record(e, path))
+        raise e if within_control?
       end
 
-      # A library that needs a gem or a class which stead lacks fails only the users of its resources. Without one that defines
-      # matchers, tests could silently get other matchers, so that stops the profile.
-      def disable_resources(text, error)
-        names = text.scan(RESOURCE_NAME).flatten
-        raise error if names.empty? || text.include?('RSpec')
+      def within_control?() = !Stead.notes.nil?
 
-        cause = Stead.explain(error)
-        warn "stead check: warning: #{cause}"
-        unusable = Class.new { define_singleton_method(:new) { |*| raise ProfileError, "the resource's library did not load: #{cause}" } }
-        names.each { |name| Resources.register(name, unusable) }
+      # Keeps an error after which the profile goes on, and returns its text. Each becomes a control that fails.
+      def record(error, path)
+        Stead.explain(error, path).tap { |cause| failures["(error in #{Code.places(error.backtrace).first || path})"] ||= cause }
+      end
+
+      # Without this, tests could get built-in resources and matchers in place of those of a library that has failed.
+      def disable(text, cause)
+        refuse = proc { |*| raise ProfileError, "the library did not load: #{cause}" }
+        unusable = Class.new { define_singleton_method(:new, &refuse) }
+        text.scan(RESOURCE_NAME) { |(name)| Resources.register(name, unusable) }
+        text.scan(MATCHER_NAME) { |(name)| Matchers.define(name.to_sym, &refuse) }
       end
 
       def prepare_all
@@ -74,6 +83,7 @@ module Stead
 
       def forget_required
         @required.clear
+        failures.clear
         $LOAD_PATH.clear
       end
 
@@ -84,7 +94,17 @@ module Stead
         return require_file(path) if path
         return false if (BUILT_IN + MISSING).include?(name.split('/').first)
 
-        raise LoadError, "cannot load '#{name}': it is not in the profile's libraries, and gems are not supported"
+        not_found("cannot load '#{name}': it is not in the profile's libraries, and gems are not supported")
+      end
+
+      # The file goes on without what it has required, unless it is prepared for the error.
+      def not_found(message)
+        path, line = position
+        raise LoadError, message if within_control? || !path || self[path].text.include?('LoadError')
+
+        cause = Stead.mask("#{path}:#{line}: #{message}")
+        failures["(error in #{path}:#{line})"] ||= cause unless failures.values.any? { |known| known.end_with?(message) }
+        false
       end
     end
 
@@ -95,8 +115,10 @@ module Stead
       @text = Files.text(path)
       @first_lines = {}
       @blocks = {}
-      @compiled = compile(with_escapes_kept(with_own_namespace(text)))
+      @compiled = compile(text)
     end
+
+    def compile(source) = parse(with_escapes_kept(with_own_namespace(source)))
 
     def run(receiver, scope)
       prepare
@@ -109,6 +131,7 @@ module Stead
       @prepared = true
       # mruby loses keywords on the way to method_missing, so matchers get real methods beforehand.
       /\b(?:be|have)_\w+/.__each_match(text) { |name| Matchers.define_predicate(name[0]) }
+      Units.load_constant('Local') if LOCAL_USE.match?(text)
       # A class that the file reopens has to be there first.
       /^ *(?:class|module) +(?:\w*::)*(\w+)/.__each_match(text) { |name| Units.load_constant(name[1]) }
     end
@@ -161,14 +184,19 @@ module Stead
     end
 
     # mruby cannot parse `describe x.where { y.include? z } do`, unless the subject is in parentheses.
-    def compile(source)
+    def parse(source)
       Syntax.compile(source, path)
     rescue ProfileError
       Syntax.compile(source.__replace(/^( *describe) +([^\s(].*\}) +do\b/, false) { |found| "#{found[1]}(#{found[2]}) do" }, path)
     end
 
     # Many libraries are copies of InSpec's resources. They must not reopen stead's classes, which differ in all but their names.
+    # A resource's class may also have the name of one of Ruby's.
     def with_own_namespace(source)
+      source = source.__replace(/^class (\w+)(?= *< *Inspec\.resource)/, false) do |found|
+        Units.load_constant(found[1])
+        Object.const_defined?(found[1]) ? "class Stead::LibraryResources::#{found[1]}" : found[0]
+      end
       return source unless source.include?('module Inspec::Resources') && source.match?(RESOURCE_NAME)
 
       source.__replace(/^module Inspec::Resources\b(?!:)/, false) { 'module Stead::LibraryResources' }
@@ -200,7 +228,7 @@ module Kernel
 
   def require_relative(name)
     path = Stead::Files.join(File.dirname(Stead::Code.position&.first.to_s), name.end_with?('.rb') ? name : "#{name}.rb")
-    raise LoadError, "cannot load such file: #{path}" unless Stead::Files.file?(path)
+    return Stead::Code.not_found("cannot load such file: #{path}") unless Stead::Files.file?(path)
 
     Stead::Code.require_file(path)
   end

@@ -8,13 +8,16 @@ module Stead
   # they have their own of the same name.
   class ControlFile
     CONTROL = /^[ \t]*control[ (]+(['"])([^#\n]+?)\1[ )]*(?:do|\{)/.freeze
+    CHOOSES = /^[^#\n]*\b(?:(?:include|require)_(?:controls|rules)|skip_(?:control|rule))\b/.freeze
+
+    def self.failing(cause) = proc { raise Inspec::Exceptions::ResourceFailed, cause }
 
     def self.constants_of(profile)
       (@constants_of ||= {})[profile] ||= Module.new
     end
 
     attr_reader :profile, :path, :control_class, :example_class
-    attr_accessor :title, :skip_message
+    attr_accessor :title, :skip_message, :replaying
 
     def initialize(profile, path)
       @profile = profile
@@ -40,6 +43,7 @@ module Stead
     # Two controls with one id are one control with the tests of both.
     def add_control(id, block)
       raise ProfileError, "the control '#{id}' needs a block" unless block
+      return if replaying
 
       @reached << id
       return unless Selection.current.id?(id)
@@ -56,21 +60,41 @@ module Stead
     private
 
     def run_code(context)
-      Code.load(path).run(context, @scope)
+      code = Code.load(path)
+      @source ? Stead.evaluate(code.compile(@source), context, @scope) : code.run(context, @scope)
       @scope.constants(false).each { |name| ControlFile.constants_of(profile).const_set(name, @scope.const_get(name)) }
-    rescue Inspec::Exceptions::ResourceFailed, Inspec::Exceptions::ResourceSkipped, Inputs::Missing => e
-      abandon(e) # InSpec goes on with nil where stead raises these.
     rescue StandardError, ScriptError => e
-      raise e if profile.control_paths.size == 1 || skip_message # The file's only_if would hide the error.
+      retry if recover(e)
+      self.replaying = false
+      unknown = [Inspec::Exceptions::ResourceFailed, Inspec::Exceptions::ResourceSkipped, Inputs::Missing].include?(e.class)
+      # Either nothing is left to run, or the file's only_if would hide the error. InSpec goes on with nil for an unknown value.
+      raise e if !unknown && ((profile.control_paths.size == 1 && @reached.empty?) || skip_message)
 
       abandon(e)
+    end
+
+    # Returns whether the file can go on without the statement that has failed. Reading its variable then raises the cause.
+    def recover(error)
+      return false if Stead.options['no-backend-cache'] || Code[path].text.match?(CHOOSES)
+
+      statement, @source = (@recovery ||= Recovery.new(Code[path])).drop(error)
+      name = statement && statement[Recovery::ASSIGNMENT, 1]
+      return false if !statement || (name&.match?(/\A[A-Z]/) && @scope.const_defined?(name))
+
+      cause = Code.record(error, path)
+      if name
+        @scope.define_method(name) do |*arguments|
+          arguments.empty? ? raise(ProfileError, "'#{name}' has no value: #{cause}") : inspec.__send__(name, *arguments)
+        end
+      end
+      self.replaying = true
     end
 
     # Ends this file alone: each control that it has not reached fails, and one more stands for those that the text does not
     # name. The whole profile fails if that could go unseen, or if the file says which other controls run.
     def abandon(error)
       text = Code[path].text
-      raise error if text.match?(/^[^#\n]*\b(?:(?:include|require)_(?:controls|rules)|skip_(?:control|rule))\b/)
+      raise error if text.match?(CHOOSES)
       raise error unless Stead.options['tags'].empty? # The tags of the lost controls are not known.
 
       ids = text.scan(CONTROL).map(&:last)
@@ -80,7 +104,7 @@ module Stead
 
         lost << "(rest of #{path})"
       end
-      lost.each { |id| add_control(id, proc { raise Inspec::Exceptions::ResourceFailed, Stead.explain(error) }) }
+      lost.each { |id| add_control(id, ControlFile.failing(Stead.explain(error))) }
     end
   end
 
@@ -163,7 +187,7 @@ module Stead
     def control(id, &block)
       found = @__dependency.offered.select { |control| control.id == id.to_s }
       if found.empty? && @__dependency.status == 'loaded' && Selection.current.id?(id.to_s)
-        raise ProfileError, "the profile #{@__dependency.name} has no control '#{id}'"
+        __add_own(id.to_s, block)
       end
 
       found.each { |control| control.amend(@__file, block) } if block
@@ -186,6 +210,14 @@ module Stead
     end
 
     private
+
+    # As in InSpec, an overlay may bring a new control. One without tests is more likely a misspelt ID.
+    def __add_own(id, block)
+      @__file.add_control(id, block) if block
+      return if @__file.profile.controls[id]&.checks&.any?
+
+      @__file.add_control(id, ControlFile.failing("the profile #{@__dependency.name} has no control '#{id}'"))
+    end
 
     def __add(controls)
       @__file.profile.included.concat(controls.reject { |control| @__skipped.include?(control.id) })

@@ -85,8 +85,8 @@ module Stead
       end
 
       # Reads a YAML file that holds a mapping. A mistake raises `error` with the file and the line.
-      def mapping(path, error)
-        documents = YAML.load_stream(text(path)).compact
+      def mapping(path, error, content = nil)
+        documents = YAML.load_stream(content || text(path)).compact
         raise error, "#{path}: expected one YAML document, found #{documents.size}" if documents.size > 1
         raise error, "#{path}:1: expected a mapping of names to values" unless documents.all?(Hash)
 
@@ -101,10 +101,10 @@ module Stead
         "#{path}:#{YAML.line_of(mapping, key) || YAML.line_of(mapping, mapping.keys.first) || 1}"
       end
 
-      private
-
       # A real directory with the name of a fetched archive must add nothing to what was verified.
       def on_disk?(path) = @archives.none? { |prefix| path.start_with?(prefix) }
+
+      private
 
       # Only a link to a file of the archive is followed. Any other is left out, unless tests could go missing with it.
       def follow(files, name, target)

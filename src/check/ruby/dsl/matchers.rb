@@ -141,6 +141,9 @@ module Stead
     simple(:contain_exactly, 0..) { |value, wanted| pair_up?(wanted, value.to_a) if value.is_a?(Enumerable) }
     simple(:contain_duplicates) { |value, _| value.uniq.size != value.size if value.is_a?(Array) }
     simple(:contain_match, 1..1) { |value, patterns| value.any? { |item| item.match?(patterns.first) } if value.is_a?(Array) }
+    simple(:belong_to_group, 1..1) { |user, names| user.belongs_to_group?(*names) }
+    simple(:belong_to_primary_group, 1..1) { |user, names| user.belongs_to_primary_group?(*names) }
+    simple(:cover, 1..) { |range, values| values.all? { |value| range.cover?(value) } }
     simple(:have_attributes, 1..1) { |value, wanted| wanted.first.all? { |name, item| Matcher.fits?(item, value.__send__(name)) } }
     %i[be_a be_an be_kind_of].each { |name| alias_matcher name, :be_a_kind_of }
     alias_matcher :be_instance_of, :be_an_instance_of

@@ -9,12 +9,9 @@ module Stead
     # Without a file, the profile is named after what the user gave.
     def initialize(path, label)
       @path = path
-      raise ProfileError, "#{path}: ERB templates are not supported" if path && Files.text(path).match?(/^[^#]*<%/)
-
-      @data = path ? Files.mapping(path, ProfileError) : { 'title' => "tests from #{label}" }
+      @data = path ? Files.mapping(path, ProfileError, rendered) : { 'title' => "tests from #{label}" }
       @data['name'] ||= "tests from #{label.tr('/', '.')}"
-      mistake(@data, 'gem_dependencies', 'gems are not supported') unless list('gem_dependencies').empty?
-      @supports = list('supports').map { |entry| conditions(entry) }
+      @supports = list('supports').compact.map { |entry| conditions(entry) }
       @inputs = named_entries('inputs') + named_entries('attributes')
       @depends = named_entries('depends')
     end
@@ -35,6 +32,19 @@ module Stead
     end
 
     private
+
+    # A fetched dependency is an archive, and must not run code before the user could read it.
+    def rendered
+      text = Files.text(path)
+      return text unless text.match?(/^[^#\n]*<%/)
+      raise ProfileError, "#{path}: ERB is not supported in an archive or a fetched profile" unless Files.on_disk?(path)
+
+      begin
+        ERB.new(text, trim_mode: '-').tap { |template| template.filename = path }.result
+      rescue StandardError => e
+        raise ProfileError, "#{path}: #{e.message}"
+      end
+    end
 
     def list(key)
       value = @data[key] || []

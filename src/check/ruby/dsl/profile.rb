@@ -34,7 +34,7 @@ module Stead
       @files = []
       @backend = Backend.new(self)
       find_files(Profile.label(path))
-      @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
+      @code_paths = (top_libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
       parse_goss if Profile.goss?(@path) && @code_paths.empty?
       @inputs = Inputs.new(settings)
       @dependencies = {}
@@ -93,6 +93,7 @@ module Stead
 
       load_libraries
       as_current { @control_paths.each { |file| (@files << ControlFile.new(self, file)).last.run } }
+      add_failures unless @parent
     rescue Exception => e
       # This stays even if the profile that includes this one has a `rescue`.
       @status = 'failed'
@@ -104,7 +105,7 @@ module Stead
       return unless Stead.platform.supports?(metadata.supports)
 
       @dependencies.each_value(&:load_libraries)
-      as_current { @libraries.each { |file| Code.require_file(file) } }
+      as_current { top_libraries.each { |file| Code.require_file(file) } }
     end
 
     # Returns the controls that run when this profile does.
@@ -129,6 +130,17 @@ module Stead
     end
 
     private
+
+    # Those in subdirectories are loaded only by `require`.
+    def top_libraries() = @libraries.select { |file| File.dirname(file) == Files.join(@directory, 'libraries') }
+
+    # These controls have a file of their own, so that no only_if hides them.
+    def add_failures
+      Code.failures.each do |id, cause|
+        file = ControlFile.new(self, path)
+        (controls[id] = Control.new(id, file, file.position)).evaluate(file, ControlFile.failing(cause))
+      end
+    end
 
     def find_files(label)
       raise UsageError, 'the name of the profile is empty' if label.empty?

@@ -106,6 +106,8 @@ module Inspec
       to_s
     end
 
+    def respond_to_missing?(*) = false
+
     def method_missing(name, *)
       known = self.class.instance_methods - Resource.instance_methods
       raise Stead::ProfileError, "the resource #{self.class.name} has no property '#{name}'#{Stead.suggestion(name, known)}"

@@ -21,8 +21,31 @@ module Stead
   class Example
     extend SharedExamples
 
+    # A test's failure passes the hook by, as in RSpec, so that the hook can neither hide it nor miss its own cleanup.
+    module Around
+      def __run
+        outcome = ProfileError.new("'around' did not run the test")
+        test = proc do
+          outcome = nil
+          super()
+        rescue Exception => e
+          outcome = e
+        end
+        self.class.__hooks(:around).reverse.inject(test) do |inner, hook|
+          inner.define_singleton_method(:run) { call }
+          proc { instance_exec(inner, &hook) }
+        end.call
+        raise outcome if outcome
+      end
+    end
+
     class << self
       attr_accessor :__current
+
+      def around(*, &block)
+        include Around
+        ((@__hooks ||= {})[:around] ||= []) << block
+      end
 
       def new(*arguments)
         Example.__current = super(*arguments)

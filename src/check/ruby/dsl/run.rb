@@ -18,6 +18,8 @@ module Stead
       ensure_all_used if @profiles.all? { |profile| profile.status == 'loaded' }
       { 'platform' => platform(target), 'profiles' => reports, 'statistics' => { 'duration' => (Time.now - started).round(6) },
         'version' => VERSION }
+    ensure
+      Tempfile::MADE.dup.each(&:unlink) if Object.const_defined?(:Tempfile)
     end
 
     private
