@@ -36,6 +36,9 @@ module Inspec::Resources
     alias maximum_days_between_password_change maxdays
 
     def encrypted_password() = shadow_entry['password']
+    def passwordage() = shadow_entry['last_change'].to_s[/\A[1-9]\d*/]&.then { |day| Time.now.to_i.div(86_400) - day.to_i }
+    def badpasswordattempts() = uid && Stead::Target.output_of(%w[lastb -w]).lines.count { |line| line.split[0] == @name }
+    %i[maxbadpasswords lastlogin domain userflags].each { |name| define_method(name) { Stead.missing("Only Windows has #{name}") } }
     def has_uid?(wanted) = uid == wanted
     def has_home_directory?(wanted) = home == wanted
     def has_login_shell?(wanted) = shell == wanted
@@ -94,6 +97,8 @@ module Inspec::Resources
     def exists?() = !Stead::Target.find('group', name: @name).nil?
     alias exist? exists?
     def gid() = entry['gid']
+    def local?() = EtcGroup.new.rows.any? { |row| row['name'] == @name }
+    alias local local?
     def has_gid?(wanted) = gid == wanted
     def to_s() = "Group #{@name}"
     def resource_id() = @name

@@ -159,4 +159,8 @@ module Inspec::Resources
       { assignment_regex: /^\s*(\S+)\s+(\S+)\s+(\S+)\s+(.*?)\s*$/, key_values: 3, multiple_values: true }
     end
   end
+
+  # Libraries inherit from these under InSpec's names.
+  PConfig = ParseConfig
+  PConfigFile = ParseConfigFile
 end

@@ -4,6 +4,7 @@ module Inspec::Resources
   class DockerObject < Inspec.resource(1)
     def exist?() = !listed.empty?
     def id() = object['ID']
+    def inspection() = id && JSON.parse(Stead::Target.output_of([program, 'inspect', id]), symbolize_names: true)[0]
     def resource_id() = @name.to_s
 
     private
@@ -13,9 +14,11 @@ module Inspec::Resources
       listed
     end
 
-    def listed
-      @listed ||= Stead::Target.output_of(['docker', *listing, '--no-trunc', '--format', '{{json .}}'])
-                               .split("\n").map { |line| JSON.parse(line) }.find { |found| wanted?(found) } || {}
+    def program() = 'docker'
+    def listed() = @listed ||= candidates.find { |found| wanted?(found) } || {}
+
+    def candidates
+      Stead::Target.output_of([program, *listing, '--no-trunc', '--format', '{{json .}}']).split("\n").map { |line| JSON.parse(line) }
     end
 
     # Returns the repository and the tag. A colon before the last slash belongs to a registry's port.
@@ -41,6 +44,7 @@ module Inspec::Resources
     def ports() = object['Ports']
     def labels() = object['Labels']&.split(',')
     def command() = object['Command']&.delete_prefix('"')&.delete_suffix('"')
+    def has_volume?(path, source) = inspection.to_h[:Mounts].to_a.any? { |one| one.values_at(:Destination, :Source) == [path, source] }
     def to_s() = "Docker Container #{@name}"
 
     private
@@ -65,6 +69,7 @@ module Inspec::Resources
     def repo() = object['Repository']
     def tag() = object['Tag']
     def image() = exist? ? "#{repo}:#{tag}" : nil
+    def [](path) = inspection&.dig(*path.split('.').map(&:to_sym))
     def to_s() = "Docker Image #{@name}"
 
     private

@@ -2,11 +2,13 @@
 module Inspec::Resources
   class DockerContainers < InnerTable
     # `running?` selects rows, but `be_running` would take even an empty table for true.
+    RUNNING = proc { |all| all.status(/\AUp/).then { |up| (!Stead::Variants.in_test? || up.exist?) && up } }
+
     FilterTable.create.register_column(:labels, style: :simple)
                .register_columns(commands: 'command', ids: 'id', images: 'image', local_volumes: 'localvolumes', mounts: 'mounts',
                                  names: 'names', networks: 'networks', ports: 'ports', running_for: 'runningfor', sizes: 'size',
                                  status: 'status')
-               .register_custom_matcher(:running?) { |all| all.status(/\AUp/).then { |up| (!Stead::Variants.in_test? || up.exist?) && up } }
+               .register_custom_matcher(:running?, &RUNNING)
                .install_filter_methods_on_resource(self, :rows)
   end
 
@@ -30,12 +32,12 @@ module Inspec::Resources
 
     def images() = DockerImages.new('Docker Images') { rows(%w[images --all --no-trunc --digests]) }
     def services() = DockerServices.new('Docker Services') { rows(%w[service ls]) }
-    def version() = document('Docker Version', %w[version])
-    def object(id) = document("Docker Object #{id}", ['inspect', id])
+    def version() = document("#{product} Version", %w[version])
+    def object(id) = document("#{product} Object #{id}", ['inspect', id])
     def to_s() = 'Docker Host'
 
     # `docker info` also succeeds without a daemon.
-    def info() = version && document('Docker Info', %w[info])
+    def info() = version && document("#{product} Info", %w[info])
 
     # A container has a further name with a slash for each link to it.
     def containers
@@ -54,6 +56,7 @@ module Inspec::Resources
 
     private
 
+    def product() = 'Docker'
     def ask(words) = Stead::Target.output_of(['docker', *words, '--format', '{{json .}}']).split("\n").map { |line| JSON.parse(line) }
     def rows(words) = ask(words).map { |row| row.transform_keys(&:downcase) }
 

@@ -38,6 +38,7 @@ module Inspec::Resources
     alias sticky? sticky
 
     def mode?(wanted) = mode == (wanted.is_a?(String) ? wanted.to_i(8) : wanted)
+    alias has_mode? mode?
     def owned_by?(name) = owner == name
     def grouped_into?(name) = group == name
     def symlink?() = (Stead::Variants.in_test? || !Stead::Target.stat(path, false).nil?) && !shallow_link_path.nil?

@@ -46,7 +46,8 @@ module Inspec::Resources
     NOT_RUNNING = 252 # The exit status of firewall-cmd.
 
     FilterTable.create
-               .register_columns((%w[zone target forward_ports rich_rules] + LISTS).map { |field| [field, field] })
+               .register_columns((%w[zone target forward_ports rich_rules icmp_block_inversion] + LISTS).map { |field| [field, field] })
+               .register_custom_matcher(:has_icmp_block_inversion_enabled?) { |all| all.where(icmp_block_inversion: 'yes').exist? }
                .register_custom_matcher(:has_masquerade_enabled?) { |table| table.get_column_values('masquerade').include?('yes') }
                .install_filter_methods_on_resource(self, :active_zones)
 

@@ -12,7 +12,7 @@ module Inspec::Resources
     def to_s() = [self.class.name, *__arguments.grep(String).first(1)].join(' ')
 
     RESOURCE_NAMES = %w[audit_policy bsd_service chocolatey_package iis_app iis_app_pool iis_site iis_website ipfilter ipnat
-                        launchd_service oneget registry_key security_identifier security_policy vbscript windows_feature
+                        launchd_service oneget registry_key script security_identifier security_policy vbscript windows_feature
                         windows_firewall windows_firewall_rule windows_hotfix windows_registry_key windows_task wmi].freeze
     RESOURCE_NAMES.each { |word| Class.new(self).name(word) }
   end
@@ -20,6 +20,7 @@ module Inspec::Resources
   class Powershell < Cmd
     name 'powershell'
 
+    def strip() = stdout.strip
     def to_s() = 'Powershell'
 
     private

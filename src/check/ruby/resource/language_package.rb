@@ -1,4 +1,4 @@
-# The packages of Ruby, Python and Node.js, and PHP's settings, as each language's own program reports them.
+# The packages of Ruby, Python, Node.js, Perl and R, and PHP's settings, as each language's own program reports them.
 module Inspec::Resources
   # A subclass returns the `installed_versions`, newest first.
   class LanguagePackage < Inspec.resource(1)
@@ -66,6 +66,34 @@ module Inspec::Resources
     def versions_in(tree)
       packages = tree.fetch('dependencies', {})
       [*packages.dig(@name.sub(/(?<=.)@.*/, ''), 'version'), *packages.values.flat_map { |inner| versions_in(inner) }]
+    end
+  end
+
+  class CpanPackage < LanguagePackage
+    name 'cpan'
+
+    def to_s() = "Perl Module #{@name}"
+
+    def installed_versions
+      raise Inspec::Exceptions::ResourceSkipped, 'perl not found' unless Stead::Target.which('perl')
+
+      file = "#{@name.gsub('::', '/')}.pm"
+      argv = ['perl', *@place&.split(':')&.map { |path| "-I#{path}" }, '-e', 'require $ARGV[0]; print $ARGV[1]->VERSION', '--', file, @name]
+      [*Stead::Target.output_unless(/^Can't locate #{Regexp.escape(file)} in/, argv)]
+    end
+  end
+
+  class CranPackage < LanguagePackage
+    name 'cran'
+
+    SCRIPT = 'name = commandArgs(TRUE); if (nzchar(system.file(package = name))) cat(format(packageVersion(name)))'.freeze
+
+    def to_s() = "R Module #{@name}"
+
+    def installed_versions
+      raise Inspec::Exceptions::ResourceSkipped, 'Rscript not found' unless Stead::Target.which('Rscript')
+
+      Stead::Target.output_of(['Rscript', '-e', SCRIPT, @name]).split
     end
   end
 

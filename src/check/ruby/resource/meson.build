@@ -7,4 +7,5 @@ check_resource_ruby = files(
 check_resource_ruby += files(
   'config_tree.rb', 'inner_table.rb', 'rexml.rb',
   'certificate.rb', 'docker_host.rb', 'foreign.rb', 'formats.rb', 'language_package.rb', 'network.rb', 'nginx.rb',
-  'selinux.rb', 'server_config.rb', 'sql_session.rb', 'ssl.rb', 'system.rb', 'table_files.rb')
+  'selinux.rb', 'server_config.rb', 'sql_session.rb', 'ssl.rb', 'system.rb', 'table_files.rb',
+  'more_databases.rb', 'more_servers.rb', 'more_system.rb', 'net_http.rb', 'podman.rb')

@@ -24,6 +24,9 @@ module Inspec::Resources
       define_method("#{family}_address?") { !Array(cidrs).grep(pattern).empty? }
     end
 
+    def has_an_ipv4_address?() = ipv4_address?
+    def has_an_ipv6_address?() = ipv6_address?
+
     def ipv4_addresses_netmask
       ipv4_cidrs.map { |cidr| cidr.sub(/\d+\z/) { |bits| Stead::Address.format([(1 << 32) - (1 << (32 - bits.to_i))].pack('N')) } }
     end

@@ -27,6 +27,17 @@ module Inspec::Resources
     def info() = installed? ? { name: @name, installed: true, held: held?, version: version } : {}
     def to_s() = "System Package #{@name}"
     def resource_id() = @name
+    def latest?() = !version.nil? && versions.any? { |own| own.split(':').last == latest_version&.split(':')&.last }
+
+    # Returns the version that the package manager would install, by the lists that it has.
+    def latest_version
+      ask = ->(*argv) { Stead::Target.output_of([*argv, @name], env: { 'LC_ALL' => 'C' }) }
+      case Package.query(name: @name)['manager']
+      when 'dpkg' then ask.call('apt-cache', 'policy')[/Candidate: (\d\S*)/, 1]
+      when 'apk' then ask.call('apk', 'policy').scan(/^  (\d\S*):$/).flatten.last
+      else ask.call('yum', '-q', 'list').scan(/^\S+\.\w+\s+(\d\S*)/).flatten.last
+      end
+    end
 
     private
 
@@ -169,6 +180,7 @@ module Inspec::Resources
 
     def info() = @yum.repositories.find { |repository| repository['id'] == @id.split('/')[0] } || {}
     def exist?() = !info.empty?
+    def shortname(id = @id) = id.split('/')[0]
     def enabled?() = info['status'] == 'enabled'
     def to_s() = "YumRepo #{@id}"
     alias inspect to_s

@@ -11,7 +11,7 @@ module Inspec::Resources
       def disabled?() = values.none?
     end
 
-    def initialize(service_name)
+    def initialize(service_name, _control_program = nil)
       @name = service_name.to_s
     end
 
@@ -31,6 +31,11 @@ module Inspec::Resources
     def description() = info.dig('properties', 'Description')
     def to_s() = "Service #{@name}"
     def resource_id() = @name
+
+    def monitored_by?(tool)
+      argv = { 'monit' => %w[monit -B summary], 'god' => %w[god status] }.fetch(tool)
+      Stead::Target.output_of(argv).match?(/^\s*(\w+ ')?#{Regexp.escape(@name)}[': ](?!.*(not |un)monitored)/i)
+    end
 
     # Returns the runlevels in which SysV init starts the service.
     def start_levels

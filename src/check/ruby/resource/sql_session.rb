@@ -17,6 +17,7 @@ module DatabaseHelper
     def column(name) = rows.map { |row| row.fetch(name.to_s.downcase) { Stead::Target.unknown("The query has no column '#{name}'") } }
     def row(index) = Row.new(self, index)
     def size() = rows.size
+    def error() = rows && nil
     def empty?() = rows.empty?
     def successful?() = @command ? @command.exit_status == 0 : !rows.nil?
     def to_s() = 'SQL ResultSet'

@@ -159,6 +159,12 @@ module Stead
         unknown("`#{argv[0]}` exited with status #{output.exit_status}: #{output.stderr.strip}")
       end
 
+      # This is output_of, but it returns nil if the program fails with an error that matches `absent`.
+      def output_unless(absent, argv)
+        output = run_program(argv)
+        output_of(argv) unless output.exit_status != 0 && absent.match?(output.stderr)
+      end
+
       # Returns a resource's options with symbols as keys, and refuses those that it does not have.
       def options(given, known)
         given = (given || {}).transform_keys(&:to_sym)
