@@ -57,7 +57,7 @@ def test_a_file_goes_on_after_a_failed_assignment_or_test(check):
         describe file(nil) do
           it {{ should exist }}
         end
-        control('direct') {{ {PASSES} if port }}
+          control('direct') {{ {PASSES} if port }}
         control('derived') {{ describe(1) {{ it {{ should_not eq derived }} }} }}
         control('after') {{ port(1); describe(good) {{ it {{ should eq 1 }} }} }}""")
     found = outcomes(check)
@@ -67,7 +67,8 @@ def test_a_file_goes_on_after_a_failed_assignment_or_test(check):
 
 
 @pytest.mark.parametrize("mistake", ["list = nil.size", "list << nil.size", "@list = nil.size", "only_if { nil.size }",
-                                     "x = nil.size\nx ||= 1", "x = nil.each { list << 1 }"])
+                                     "x = nil.size\nx ||= 1", "x = nil.each { list << 1 }", "`true`\nx = nil.size",
+                                     "nil.each do\n  describe(1) { }\n  list << 1\nend"])
 def test_a_failure_that_could_change_later_controls_fails_them(check, mistake):
     check.write("p/controls/a.rb", f"list = []\ncontrol('a') {{ {PASSES} }}\n{mistake}\ncontrol('b') {{ {PASSES} }}")
     assert outcomes(check) == {"a": "passed", "b": "error"}

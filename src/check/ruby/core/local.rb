@@ -147,7 +147,6 @@ module Stead
     module DirMethods
       def home() = ENV.fetch('HOME')
       def tmpdir() = ENV.fetch('TMPDIR', '/tmp')
-      def children(path) = Stead.list_directory(path.to_s)
       def entries(path) = %w[. ..] + children(path)
       def foreach(path, &block) = entries(path).each(&block)
       def empty?(path) = children(path).empty?
@@ -167,6 +166,7 @@ module Stead
     IO.extend(IoMethods)
     File.extend(FileMethods)
     Dir.extend(DirMethods)
+    Dir.define_singleton_method(:children) { |path| Stead.list_directory(path.to_s) } # mruby 3.3 would list "." and "..".
 
     # In Kernel it would hide the settings that are called "system".
     Vocabulary.define_method(:system) do |*command|

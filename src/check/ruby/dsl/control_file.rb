@@ -75,7 +75,7 @@ module Stead
 
     # Returns whether the file can go on without the statement that has failed. Reading its variable then raises the cause.
     def recover(error)
-      return false if Stead.options['no-backend-cache'] || Code[path].text.match?(CHOOSES)
+      return false if skip_message || Stead.options['no-backend-cache'] || Code[path].text.match?(CHOOSES)
 
       statement, @source = (@recovery ||= Recovery.new(Code[path])).drop(error)
       name = statement && statement[Recovery::ASSIGNMENT, 1]

@@ -4,12 +4,14 @@ module Stead
   class Recovery
     TEST = /\A(?:\S.*\.each\w* do.*\s+)?(?:describe|control|input|attribute)\b/.freeze
     ASSIGNMENT = /\A(\w+) *=(?![=~])/.freeze
-    BEGINNING = /\A(?!(?:end|else|elsif|when|rescue|ensure)\b)[\w%\[{(@$'"]/.freeze
+    MUTATION = /<< |\+=|\] = |\.(?:push|concat)\b|\w!/.freeze
+    UNCACHED = /\b(?:Open3|FileUtils|Net::HTTP|IO\.popen|File\.(?:write|open|new)|system[( ]['"])|%x|(?:^|= *)`/.freeze
+    BEGINNING = /\A\s*[^\s.&#=]/.freeze
 
     def initialize(code)
       @code = code
       @statements = code.lines.each_with_object([]) do |line, all|
-        all.empty? || (BEGINNING.match?(line) && whole?(all.last)) ? all << line.dup : all.last << line
+        all.empty? || begins?(line, all.last) ? all << line.dup : all.last << line
       end
     end
 
@@ -19,6 +21,7 @@ module Stead
       line = error.backtrace.to_a.filter_map { |frame| Code.locate(frame) }.reverse.assoc(@code.path)&.last or return
       index = @statements.index { |statement| (line -= statement.count("\n")) <= 0 }
       return unless index && index > (@last || -1) && separable?(text = @statements[index])
+      return if @statements.first(index).grep_v(/\Acontrol\b/).any? { |earlier| UNCACHED.match?(earlier) }
 
       @statements[@last = index] = "\n" * text.count("\n")
       [text, @statements.dup.insert(index, '@__file.replaying = false').join]
@@ -26,18 +29,21 @@ module Stead
 
     private
 
-    def whole?(text)
-      !text.end_with?("\\\n") && @code.compile(text)
+    # Compiling is slow, so it is tried only at a line that is not indented, or after one.
+    def begins?(line, before)
+      return false unless BEGINNING.match?(line) && (line.match?(/\A\S/) || before.match?(/^\S.*\s*\z/))
+
+      !before.end_with?("\\\n") && @code.compile(before)
     rescue ProfileError
       false
     end
 
     def separable?(text)
-      return false if text.match?(/\bonly_if\b/) && !TEST.match?(text)
+      code = text.gsub(/'[^'\n]*'|"[^"\n]*"|#.*/, '')
+      return false if MUTATION.match?(code) || code.match?(/^ {0,2}only_if\b/)
 
       name = text[ASSIGNMENT, 1] or return TEST.match?(text)
-      code = text.gsub(/'[^'\n]*'|"[^"\n]*"|#.*/, '')
-      @code.text.scan(/(?:^|;|\{|then) *#{name} *[-+|&]*=(?![=~>])/).size == 1 && !code.match?(/;|<<|\breturn\b|\w!|=.* [-+|]*= /m)
+      @code.text.scan(/(?:^|;|\{|then) *#{name} *[-+|&]*=(?![=~>])/).size == 1 && !code.match?(/;|\breturn\b|=.* [-+|]*= /m)
     end
   end
 end
