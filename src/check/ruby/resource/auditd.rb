@@ -57,4 +57,13 @@ module Inspec::Resources
 
     def params() = super.map { |row| Array(row['fields']).to_h { |field| field.partition('=').values_at(0, 2) }.merge(row) }
   end
+
+  class LinuxAuditSystem < AuditDaemon
+    name 'linux_audit_system'
+
+    def enabled?() = status('enabled') != '0' # With 2 it is enabled and locked.
+    def running?() = status('pid') != '0'
+    def rules() = lines
+    def to_s() = 'linux_audit_system'
+  end
 end

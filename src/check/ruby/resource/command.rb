@@ -114,6 +114,13 @@ module Inspec::Resources
     end
   end
 
+  class Ksh < Bash
+    name 'ksh'
+
+    def initialize(command, options = {}) = super(command, { path: 'ksh' }.merge(options))
+    def to_s() = "KornShell command #{redacted}"
+  end
+
   class OsEnv < Inspec.resource(1)
     name 'os_env'
 

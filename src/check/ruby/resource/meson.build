@@ -8,4 +8,5 @@ check_resource_ruby += files(
   'config_tree.rb', 'inner_table.rb', 'rexml.rb',
   'certificate.rb', 'docker_host.rb', 'foreign.rb', 'formats.rb', 'language_package.rb', 'network.rb', 'nginx.rb',
   'selinux.rb', 'server_config.rb', 'sql_session.rb', 'ssl.rb', 'system.rb', 'table_files.rb',
-  'more_databases.rb', 'more_servers.rb', 'more_system.rb', 'net_http.rb', 'podman.rb')
+  'client_session.rb', 'database_config.rb', 'elasticsearch.rb', 'lxc.rb', 'net_http.rb', 'opa.rb', 'podman.rb', 'rabbitmq.rb',
+  'ssh_key.rb', 'zfs.rb')

@@ -131,4 +131,27 @@ module Inspec::Resources
         Stead::Target.unknown("sv failed: #{(output.stdout + output.stderr).strip}")
     end
   end
+
+  # A property is the name of one of the group's files. `its` splits that at its dots, so `words` has the parts so far.
+  class Cgroup < Inspec.resource(1)
+    name 'cgroup'
+    include Stead::Settings
+
+    def initialize(name, words = [])
+      @name = name
+      @words = words
+    end
+
+    def setting_named(key)
+      words = @words + key.split('.')
+      paths = ["/#{words[0]}", ''].map { |controller| "/sys/fs/cgroup#{controller}/#{@name}/#{words.join('.')}" }
+      text = paths.filter_map { |path| Stead::Target.read(path) }.first&.strip if words.size > 1
+      return text.match?(/\A\d{1,18}\z|\A92233\d{14}\z/) ? text.to_i : text if text # Version 1 writes nearly 2**63 for no limit.
+      return Cgroup.new(@name, words) if paths.any? { |path| Stead::Target.glob("#{path}.*").any? }
+
+      Stead::Target.unknown("#{self} has no #{words.join('.')}")
+    end
+
+    def to_s() = "cgroup #{@name}"
+  end
 end

@@ -1,0 +1,24 @@
+# OpenSSH's keys.
+module Inspec::Resources
+  # The key stays on the target. OpenSSH's own format shows its type and length without the passphrase.
+  class SshKey < FileResource
+    name 'ssh_key'
+
+    def initialize(path, _passphrase = nil)
+      self.__arguments = [path] # Reports show these.
+      super(path.include?('/') ? path.sub(/\A~(?=\W)/) { OsEnv.new('HOME').content } : "#{OsEnv.new('HOME').content}/.ssh/#{path}")
+      skip_resource("Can't find file: #{path}") unless exist?
+    end
+
+    def private?() = Stead::Target.output_of(['head', '-c', 36, '--', path]).match?(/\A-+BEGIN .*PRIVATE/)
+    def public?() = key_length > 0 && !private?
+    def key_length() = summary.to_i
+    def type() = { 'ecdsa' => "ecdsa-sha2-nistp#{key_length}", 'dsa' => 'ssh-dss' }.fetch(algorithm, "ssh-#{algorithm}")
+    def to_s() = "ssh_key #{path}"
+
+    private
+
+    def algorithm() = summary[/\((\S+)\)$/, 1].downcase
+    def summary() = Stead::Target.output_of(['ssh-keygen', '-l', '-f', path])
+  end
+end
