@@ -225,6 +225,14 @@ static int translate_set(struct translation *t, bool grouped)
     return 0;
 }
 
+/* Ruby lets a quantifier follow an anchor, as in ^*, where PCRE2 needs a group. */
+static void translate_repeated_anchor(struct translation *t)
+{
+    put(t, "(?:");
+    copy(t, 1);
+    put(t, ")");
+}
+
 static void end_implicit_groups(struct translation *t)
 {
     for (; t->implicit & 1; t->implicit >>= 1)
@@ -301,6 +309,8 @@ int dialect_translate(struct slice source, bool extended, struct buf *out,
             translate_group(&t, t.rest.n == source.n);
         else if (c == '{')
             r = translate_interval(&t);
+        else if (is_one_of(c, "^$") && is_one_of(peek(&t, 1), "*+?"))
+            translate_repeated_anchor(&t);
         else if (c == '#' && extended)
             copy_through(&t, '\n');
         else

@@ -2,6 +2,8 @@
 import hashlib
 import os
 
+import pytest
+
 from harness.checked_host import AS_ANN, host  # noqa: F401
 
 
@@ -221,6 +223,19 @@ def test_repositories(host):
         yum.repo('none') | not exist
     """)
     host.expect("yum.repo('none') | baseurl | match(/^http:/)", ["failed", "failed"], flags="--strict")
+
+
+@pytest.mark.parametrize("system, release, expanded", [("rocky", "9.4", "9"), ("centos", "7", "7"), ("rhel", "7.9", "$releasever")])
+def test_urls_of_yum_have_their_variables_expanded(host, system, release, expanded):
+    host.write("/etc/os-release", f"ID={system}\nVERSION_ID={release}\n")
+    host.write("/etc/dnf/vars/site", "north\n")
+    host.write("/etc/yum.repos.d/a.repo", "[a]\nbaseurl=http://${site}.test/$other\n[b]\nmirrorlist=http://b.test/$releasever\n")
+    host.holds(f"""
+        yum.repo('a') | baseurl | eq 'http://north.test/$other'
+        yum.repo('a') | mirrors | be_nil
+        yum.repo('b') | mirrors | eq 'http://b.test/{expanded}'
+        yum.repo('b') | filename | eq '/etc/yum.repos.d/a.repo'
+    """)
 
 
 def test_configuration_files(host):

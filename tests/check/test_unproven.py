@@ -10,6 +10,7 @@ SSHD = "sshd_config('sshd')"
 UNPROVEN = [
     MISSING,
     "describe(1) { it { cmp 1 } }",
+    "describe('finding') { it { should match '' }; it { should match(//) } }",
     "describe(file('/nope')) { it { should_not match /x/ } }",
     "describe.one { describe(1) { it { should eq 1 } }; describe(1) { it { should eqq 1 } } }",
     "describe(command('find . -nope')) { its('stdout') { should be_empty } }",
@@ -60,6 +61,7 @@ UNPROVEN = [
     "describe(login_defs('sshd').UMASK) { it { should_not eq '022' } }",
 ]
 PROVEN = [
+    "describe('') { it { should match '' } }",
     f"describe({SSHD}) {{ its('Ciphers') {{ should be_nil }}; its('PermitEmptyPasswords') {{ should_not eq 'yes' }} }}",
     f"describe({SSHD}.params['denyusers'].to_a) {{ it {{ should be_empty }} }}",
     f"conf = {SSHD}; describe(conf.Ciphers) {{ it {{ should be_nil }} }}; describe(conf.UseDNS) {{ it {{ should_not eq 'yes' }} }}",

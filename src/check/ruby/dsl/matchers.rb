@@ -10,6 +10,11 @@ module Stead
       Matcher.fits?(@expected, actual) || (actual.is_a?(String) && @expected.is_a?(String) && actual.match?(@expected))
     end
 
+    # Profiles write `match ''` where they mean `eq ''`.
+    def overlooked_text?
+      (@expected.is_a?(Regexp) ? @expected.source : @expected) == '' && @actual.is_a?(String) && !@actual.strip.empty?
+    end
+
     # In RSpec a pattern matches no list, number or resource, so that its negation would pass whatever they hold.
     def does_not_match?(actual)
       return !matches?(actual) unless @expected.is_a?(Regexp) || @expected.is_a?(String)

@@ -46,6 +46,7 @@ module Stead
       def expectation(matcher, actual, negated, earlier)
         predicate = matcher.description if matcher.is_a?(Predicate)
         return :absent if negated && ABSENCE.include?(predicate) && actual.is_a?(Inspec::Resource)
+        return 'An empty pattern matches any text' if matcher.is_a?(Match) && matcher.overlooked_text?
         return unless @reason || @unset || earlier
         return unless negated || predicate == 'be empty' || vacuous?(actual)
 

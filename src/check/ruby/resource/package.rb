@@ -159,7 +159,8 @@ module Inspec::Resources
         config = SimpleConfig.new(Stead::Target.read(path), standalone_comments: true)
         config.groups.uniq.map do |id|
           fields = config.params[id].to_a.to_h
-          fields.merge('id' => id, 'status' => %w[0 no false off].include?(fields['enabled']&.downcase) ? 'disabled' : 'enabled')
+          status = %w[0 no false off].include?(fields['enabled']&.downcase) ? 'disabled' : 'enabled'
+          fields.merge('id' => id, 'filename' => path, 'status' => status)
         end
       end
     end
@@ -185,7 +186,9 @@ module Inspec::Resources
     def to_s() = "YumRepo #{@id}"
     alias inspect to_s
 
-    %w[id name status baseurl mirrorlist metalink gpgkey].each { |key| define_method(key) { setting(key) } }
+    %w[id name status filename mirrorlist metalink gpgkey].each { |key| define_method(key) { setting(key) } }
+    def baseurl() = expand(setting('baseurl'))
+    def mirrors() = expand(mirrorlist)
 
     # A repository that does not say inherits this from the package manager.
     def gpgcheck() = setting('gpgcheck') || Stead::Variants.unset(to_s, 'gpgcheck', exist? ? nil : :nothing)
@@ -193,5 +196,21 @@ module Inspec::Resources
     private
 
     def setting(key) = info.fetch(key) { Stead.missing("There is no repository #{@id}") unless exist? }
+
+    # As in yum, a variable without a value stays as it is.
+    def expand(url) = url&.gsub(/\$\w+|\$\{\w+\}/) { |text| variable(text.delete('${}')) || text }
+
+    def variable(name)
+      return Stead.facts['arch'].sub('i686', 'i386') if name == 'basearch' && Stead::Target.live?
+
+      text = Stead::Target.read("/etc/dnf/vars/#{name}") || Stead::Target.read("/etc/yum/vars/#{name}")
+      text ? text[/.*/] : (releasever if name == 'releasever')
+    end
+
+    # Only rpm knows the other values, such as 7Server and Amazon's dates.
+    def releasever
+      major = Stead.platform.release.to_i
+      major.to_s if Stead.platform.name == 'centos' || (major >= 8 && Stead.platform.name != 'amazon')
+    end
   end
 end
