@@ -41,7 +41,8 @@ def test_during_an_alarm_a_revocation_says_what_to_do_and_sealing_works(etcd, jo
 
 
 @pytest.mark.slow
-def test_a_fleets_machine_cannot_fill_etcd_through_vault(join):
+@pytest.mark.parametrize("policy", ["stead-machines", "stead-pods"])
+def test_a_fleets_machine_or_pod_cannot_fill_etcd_through_vault(join, policy):
     with Server(args=["--quota-backend-bytes=64000000"]) as etcd:
         c = join(etcd.start().url).client
         c.must(c.write("sys/auth/userpass", type="userpass"))
@@ -50,7 +51,7 @@ def test_a_fleets_machine_cannot_fill_etcd_through_vault(join):
             return c.write(f"auth/userpass/login/{name}", password="p")
 
         for name in "ab":
-            c.must(c.write(f"auth/userpass/users/{name}", password="p", token_policies="stead-machines"))
+            c.must(c.write(f"auth/userpass/users/{name}", password="p", token_policies=policy))
         flooder = login("a").auth["client_token"]
         wrap = {"X-Vault-Wrap-TTL": "1h"}
         wrapped = c.write("sys/wrapping/wrap", by=flooder, headers=wrap, v="x").json["wrap_info"]["token"]

@@ -70,13 +70,20 @@ enum write_priority request_priority(const struct request *rq)
     return engine->auth && rq->op != OP_CREATE ? WRITE_ESSENTIAL : WRITE_DATA;
 }
 
-#define MACHINES_POLICY "stead-machines" /* A fleet gives it to the tokens of its machines. */
 #define MACHINE_DAILY_BYTES                                                                        \
     (8U << 20)                /* That is a login a minute. A fleet's etcd keeps a day's writes. */
 #define MACHINE_BUCKETS 16384 /* Of 1000 machines, few share a bucket. */
 #define ENTRY_BYTES     1024  /* The least that a write counts for. */
 
-/* A leaky bucket for each machine, stored as the time at which it will be empty. */
+/* A fleet gives these policies to the tokens of its machines and pods. */
+static bool is_machine_or_pod(struct names policies)
+{
+    return names_has(policies, SLICE_LIT("stead-machines")) ||
+           names_has(policies, SLICE_LIT("stead-pods"));
+}
+
+/* A leaky bucket for each machine or service account, stored as the time at which it will be empty.
+ */
 static bool exceeds_daily_bytes(const struct request *rq, struct slice entity_id)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -98,7 +105,6 @@ enum write_priority response_priority(const struct request *rq, enum write_prior
                                       const struct auth *auth)
 {
     const struct token *t = rq->token;
-    const struct slice policy = SLICE_LIT(MACHINES_POLICY);
 
     /* Any client can ask for a response to be stored so. A wrapping token gets the next one that
      * way, and does not tell whose it is. */
@@ -106,9 +112,9 @@ enum write_priority response_priority(const struct request *rq, enum write_prior
         priority = t && !token_is_wrapping(t) ? WRITE_DATA : WRITE_BULK;
     if (priority == WRITE_ESSENTIAL || !store_dirty(rq->root.txn))
         return priority;
-    if (t && names_has((struct names){t->policies, t->npolicies}, policy))
+    if (t && is_machine_or_pod((struct names){t->policies, t->npolicies}))
         return exceeds_daily_bytes(rq, t->entity_id) ? WRITE_BULK : priority;
-    if (auth && names_has((struct names){auth->policies, auth->npolicies}, policy))
+    if (auth && is_machine_or_pod((struct names){auth->policies, auth->npolicies}))
         return exceeds_daily_bytes(rq, auth->entity_id) ? WRITE_BULK : priority;
     return priority;
 }
