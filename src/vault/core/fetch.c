@@ -76,7 +76,7 @@ int fetch_run(struct request *rq, const struct fetch *f, long *ret_status, struc
     /* A line end in the token would become a header of its own. */
     if (f->bearer && strpbrk(f->bearer, "\r\n"))
         return err_set(e, ERR_CONFIG, "the token holds a line end");
-    cleanup_free char *origin = origin_of(f->url);
+    cleanup_free char *origin = f->is_own_service ? xstrdup(f->url) : origin_of(f->url);
     int r = outside_begin(rq, origin, e);
     if (r < 0)
         return r;

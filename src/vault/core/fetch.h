@@ -27,6 +27,7 @@ struct fetch {
     struct slice *link;  /* gets the answer's Link header, in the arena; NULL: nobody wants it */
     const char *method;  /* NULL: as the body says */
     const char *header;  /* One more line, or NULL. */
+    bool is_own_service; /* Its silence says nothing about the other URLs of its host. */
 };
 
 /* The body of any answer to ret_body (in the arena), its status to ret_status. 0; ERR_CONFIG (no

@@ -452,8 +452,9 @@ static void answer_elsewhere(struct front *f, struct http_exchange *x)
         return;
     if (!f->vault->conf.ui &&
         (slice_eq_str(x->req->path, "/ui") || slice_starts(x->req->path, SLICE_LIT("/ui/"))))
-        body =
-            SLICE_LIT("{\"errors\":[\"the web UI is off: the setting ui = true turns it on\"]}\n");
+        body = SLICE_LIT("{\"errors\":[\"the web UI is off: the setting ui = true turns it on, or "
+                         "in a fleet 'stead config set vault.ui true'. Without it, 'stead plan "
+                         "show ID' shows a plan and 'stead approve ID' approves it\"]}\n");
     if (robots) {
         h[0].value = SLICE_LIT("text/plain");
         body = SLICE_LIT("User-agent: *\nDisallow: /\n");

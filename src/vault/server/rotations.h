@@ -9,10 +9,10 @@
 
 /* Visits the mounts that have work, which is only rotating passwords and calling webhooks unless a
  * minute has passed. Then it also does the seal's work, and visits the empty path for unfinished
- * unmounts. */
+ * unmounts. A webhook is visited for each due notice, with its name appended to both arguments. */
 void vault_tick_begin(struct vault *v, bool minute,
                       void (*visit)(void *ctx, struct slice path, struct slice storage), void *ctx);
-/* Does that work, which may wait for a service. It must not run twice at a time for one mount. */
+/* Does that work, which may wait for a service. It must not run twice at a time for one path. */
 void vault_tick_mount(struct vault *v, struct slice path, bool minute);
 
 #endif

@@ -299,8 +299,11 @@ static int tick_mount(struct request *rq, void *ctx)
 
     if (r < 0)
         return r;
-    rq->mount = mounts_at(mounts, t->path);
+    rq->mount = mounts_find(mounts, t->path);
     if (!rq->mount || !t->work(rq->mount) || rq->mount->tainted)
+        return 0;
+    rq->rest = slice_skip(t->path, rq->mount->path.n);
+    if (rq->rest.n && t->work(rq->mount) != webhook_send_due) /* The mount has been replaced. */
         return 0;
     t->type = rq->mount->engine->type;
     rq->path = rq->mount->path;
@@ -343,6 +346,24 @@ static int tick_seal(struct request *rq, void *ctx)
     return seal_tick(rq);
 }
 
+/* Each webhook is a task of its own, so that a silent one delays no other. The mount's own task
+ * reads the same notices, and logs a failure to do so. */
+static void visit_webhooks(struct request *rq, const struct mount *m,
+                           void (*visit)(void *ctx, struct slice path, struct slice storage),
+                           void *ctx)
+{
+    struct json *notices;
+
+    rq->view = view_sub_slice(&rq->root, m->storage);
+    (void)webhook_list_due(rq, &notices);
+    json_each (notice, notices) {
+        const struct slice name = json_get_str(notice, "webhook");
+        cleanup_free char *path = xasprintf("%.*s%.*s", SLICE_ARG(m->path), SLICE_ARG(name));
+        cleanup_free char *storage = xasprintf("%.*s%.*s", SLICE_ARG(m->storage), SLICE_ARG(name));
+        visit(ctx, slice_str(path), slice_str(storage));
+    }
+}
+
 void vault_tick_begin(struct vault *v, bool minute,
                       void (*visit)(void *ctx, struct slice path, struct slice storage), void *ctx)
 {
@@ -361,6 +382,9 @@ void vault_tick_begin(struct vault *v, bool minute,
     if (r == 0) {
         /* Held beyond the transaction: each mount's work has one of its own. */
         r = mounts_get(&rq.root, &mounts);
+        for (size_t i = 0; r == 0 && !minute && i < mounts_count(mounts); i++)
+            if (mounts_nth(mounts, i)->engine == &tfstate_engine)
+                visit_webhooks(&rq, mounts_nth(mounts, i), visit, ctx);
         vault_internal_end(&rq, -ECANCELED);
     }
     for (size_t i = 0; r == 0 && i < mounts_count(mounts); i++) {

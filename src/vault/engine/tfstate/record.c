@@ -102,6 +102,8 @@ int tf_record_nearest(struct request *rq, const char *dir, struct slice name, st
             return 0;
         name.n = (size_t)(slash - name.p);
     }
+    if (r == 0)
+        (*ret)->key = name;
     return r;
 }
 

@@ -10,7 +10,8 @@
 #include "vault/core/vault.h"
 #include "vault/engine/tfstate/record.h"
 
-#define ROUND_MAX 5 /* notices in five seconds, which is the rate that Slack accepts */
+#define ROUND_MAX                                                                                  \
+    5 /* notices for one webhook in five seconds, which is the rate that Slack accepts */
 
 static const int64_t pauses_s[] = {0, 5, 60, 300, 1800}; /* Before each attempt. */
 
@@ -55,14 +56,19 @@ static int save_delivery(struct request *rq, void *ctx)
                              : put_notice(rq, d->id, d->attempts);
 }
 
+static struct slice ui_address(const struct request *rq, const struct json *hook)
+{
+    const struct slice ui = json_get_str(hook, "ui_address");
+
+    return slice_trim(ui.n ? ui : slice_str(rq->vault->conf.api_addr ?: ""), "/");
+}
+
 /* Of what the requester has chosen, it has only names that cannot be markup or a mention. */
 static struct slice make_body(struct request *rq, const struct json *hook, const struct plan *p)
 {
     static const char *const members[] = {"id", "state", "hash", "changes", "expires"};
     const struct slice who = json_get_str(json_get(p->record, "requested_by"), "name");
-    const struct slice ui = json_get_str(hook, "ui_address");
-    const struct slice base =
-        slice_trim(ui.n ? ui : slice_str(rq->vault->conf.api_addr ?: ""), "/");
+    const struct slice base = ui_address(rq, hook);
     cleanup_buf struct buf mount = {.max = SIZE_MAX};
     cleanup_free char *name = xasprintf("%.*s", SLICE_ARG(who));
     struct json *body = json_obj(rq->arena);
@@ -87,7 +93,7 @@ static long post(struct request *rq, const struct json *hook, struct slice body)
 {
     const struct slice url = json_get_str(hook, "url"), key = json_get_str(hook, "hmac_key");
     struct fetch f = {arena_dup(rq->arena, url.p, url.n), .ca_pem = json_get_str(hook, "ca_cert"),
-                      .json = body};
+                      .json = body, .is_own_service = true};
     char hex[SHA256_HEX_CHARS + 1] = "";
     uint8_t sum[SHA256_BYTES];
     struct slice response;
@@ -137,17 +143,40 @@ static int deliver(struct request *rq, struct slice id, int64_t attempt)
     return vault_internal(rq->vault, save_delivery, &d);
 }
 
+static bool is_due(const struct request *rq, const struct json *notice)
+{
+    const size_t attempts = (size_t)json_get_i64(notice, "attempts", 0);
+
+    return tf_record_time_passed(rq, notice, "updated",
+                                 pauses_s[MIN(attempts, ARRAY_LEN(pauses_s) - 1)]);
+}
+
+int webhook_list_due(struct request *rq, struct json **ret)
+{
+    struct json *notices, *hook;
+    int r = tf_record_all(rq, "notice", &notices);
+
+    *ret = json_arr(rq->arena);
+    json_each (notice, notices) {
+        if (r < 0 || !is_due(rq, notice))
+            continue;
+        struct json *due = json_clone(rq->arena, notice);
+        r = tf_record_nearest(rq, "webhook", notice->key, &hook);
+        json_set_cstr(due, "id", json_str(rq->arena, notice->key));
+        json_set_cstr(due, "webhook", json_str(rq->arena, hook ? hook->key : SLICE_LIT("")));
+        json_add(*ret, due);
+    }
+    return r;
+}
+
 int webhook_send_due(struct request *rq)
 {
     struct json *notices;
-    int r = tf_record_all(rq, "notice", &notices), n = 0;
+    int r = webhook_list_due(rq, &notices), n = 0;
 
-    json_each (notice, notices) {
-        const int64_t attempts = json_get_i64(notice, "attempts", 0);
-        const int64_t pause_s = pauses_s[MIN((size_t)attempts, ARRAY_LEN(pauses_s) - 1)];
-        if (r == 0 && tf_record_time_passed(rq, notice, "updated", pause_s) && n++ < ROUND_MAX)
-            r = deliver(rq, notice->key, attempts + 1);
-    }
+    json_each (notice, notices)
+        if (r == 0 && slice_eq(json_get_str(notice, "webhook"), rq->rest) && n++ < ROUND_MAX)
+            r = deliver(rq, json_get_str(notice, "id"), json_get_i64(notice, "attempts", 0) + 1);
     return r;
 }
 
@@ -159,27 +188,32 @@ static const struct field webhook_fields[] = {
     {"ui_address", F_STR, NULL, "The address of vault in links, if not its api_addr"},
     {NULL}};
 
-static bool is_http_url(const char *url)
+static bool is_http_url(struct slice url)
 {
-    return url && (slice_starts(slice_str(url), SLICE_LIT("https://")) ||
-                   slice_starts(slice_str(url), SLICE_LIT("http://")));
+    return slice_starts(url, SLICE_LIT("https://")) || slice_starts(url, SLICE_LIT("http://"));
 }
 
+/* Fields that are not given stay as they are, because the secrets cannot be read back. */
 static int write_webhook(struct request *rq)
 {
-    const char *ui = req_cstr(rq, "ui_address");
-    struct json *hook = json_obj(rq->arena);
+    struct json *hook = NULL;
     struct slice name;
+    const int r = request_state_name(rq, &name) ?: tf_record_get(rq, "webhook", name, &hook);
 
-    if (!is_http_url(req_cstr(rq, "url")))
-        return req_fail(rq, 400, "url must begin with https:// or http://");
-    if (!is_http_url(*ui ? ui : rq->vault->conf.api_addr))
-        return req_fail(rq, 400, "links need a ui_address, such as https://vault.example.com:8200");
+    if (r < 0 && r != -ENOENT)
+        return r;
+    hook = hook ?: json_obj(rq->arena);
     /* A value that comes from a file ends with a line end. */
     for (const struct field *f = webhook_fields; f->name; f++)
-        json_set_cstr(hook, f->name,
-                      json_str(rq->arena, slice_trim(slice_str(req_cstr(rq, f->name)), "\r\n")));
-    return request_state_name(rq, &name) ?: tf_record_put(rq, "webhook", name, hook);
+        if (r == -ENOENT || req_given(rq, f->name))
+            json_set_cstr(
+                hook, f->name,
+                json_str(rq->arena, slice_trim(slice_str(req_cstr(rq, f->name)), "\r\n")));
+    if (!is_http_url(json_get_str(hook, "url")))
+        return req_fail(rq, 400, "url must begin with https:// or http://");
+    if (!is_http_url(ui_address(rq, hook)))
+        return req_fail(rq, 400, "links need a ui_address, such as https://vault.example.com:8200");
+    return tf_record_put(rq, "webhook", name, hook);
 }
 
 static int read_webhook(struct request *rq)

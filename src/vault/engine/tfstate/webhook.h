@@ -12,7 +12,10 @@
 /* Stores a notice if the state has a webhook, and says so in the record, which the caller saves.
  * Returns 0, or the storage's error. */
 int webhook_queue(struct request *rq, struct plan *p);
-/* Sends the mount's notices that are due, and writes only in transactions of its own. A failed
+/* Gives the mount's notices that are due, as an array. The member "webhook" of each is the path of
+ * its webhook, or empty if that was deleted. Returns 0, or the storage's error. */
+int webhook_list_due(struct request *rq, struct json **ret);
+/* Sends those whose "webhook" is rq->rest, and writes only in transactions of its own. A failed
  * delivery goes to the log and the plan's record. Returns 0, or the storage's error. */
 int webhook_send_due(struct request *rq);
 
