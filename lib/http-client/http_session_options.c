@@ -1,6 +1,8 @@
 /*
  * What libcurl is told about one request.
  */
+#include <sys/socket.h>
+
 #include "base/clock.h"
 #include "http-client/aws_sign.h"
 #include "http-client/http_session_internal.h"
@@ -86,6 +88,12 @@ static void set_tls(CURL *curl, const struct http_session_conf *c)
     }
 }
 
+/* libcurl's own sockets would stay open in the programs that this one runs. */
+static curl_socket_t open_socket(void *ctx, curlsocktype purpose, struct curl_sockaddr *address)
+{
+    return socket(address->family, address->socktype | SOCK_CLOEXEC, address->protocol);
+}
+
 static void set_route(const struct http_transfer *t)
 {
     const struct http_session_conf *c = &t->session->conf;
@@ -99,6 +107,7 @@ static void set_route(const struct http_transfer *t)
     libcurl.easy_setopt(t->curl, CURLOPT_PATH_AS_IS, (long)c->path_as_is);
     libcurl.easy_setopt(t->curl, CURLOPT_UNIX_SOCKET_PATH, c->unix_socket);
     libcurl.easy_setopt(t->curl, CURLOPT_CONNECT_TO, t->session->connect_to);
+    libcurl.easy_setopt(t->curl, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     /* With empty strings libcurl does not look at the environment itself. */
     libcurl.easy_setopt(t->curl, CURLOPT_PROXY, proxy ?: "");
     libcurl.easy_setopt(t->curl, CURLOPT_NOPROXY, "");

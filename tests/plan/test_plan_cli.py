@@ -69,6 +69,7 @@ def test_plan_approve_apply(ann, olga, vault, state):
     assert made[-1]["file"] == (ann.dir / "plan.json").read_text()
     assert made[-1]["env"]["TF_HTTP_LOCK_ADDRESS"] == f"{vault.url}/v1/terraform/lock/{state}?plan={plan.rpartition('/')[2]}"
     assert made[-1]["env"]["TF_HTTP_PASSWORD"] == ann.token and ann.token not in str([call["argv"] for call in made])
+    assert [call["sockets"] for call in made] == [[]] * len(made)
     assert {path.name for path in ann.dir.iterdir()} == {".terraform", "calls.log", "plan.json"}
 
 

@@ -7,6 +7,7 @@ import sys
 
 command, last = sys.argv[1], sys.argv[-1]
 call = {"argv": sys.argv[1:], "env": {k: v for k, v in os.environ.items() if k.startswith("TF_HTTP_")}}
+call["sockets"] = [fd.name for fd in pathlib.Path("/proc/self/fd").iterdir() if fd.is_socket()]
 status = int(os.environ.get("STUB_STATUS", 2 if command == "plan" else 0))
 if command == "init":
     os.makedirs(".terraform", exist_ok=True)
