@@ -52,7 +52,8 @@ def test_all_together_leave_room_for_vault_and_for_raising_the_quota(site):
             printf '{{"version":4,"serial":%d,"lineage":"a","x":"%s"}}' $i $(head -c 500000 /dev/urandom | base64 -w0) |
                 send POST 'state/a?ID={LOCK}' || break
         done; echo " $i" """)
-    assert "only 70% of etcd's quota" in said and int(said.split()[-1]) > 2
+    assert "etcd is too full for states" in said and int(said.split()[-1]) > 2
+    a.until("stead status | grep \"tofu's states\"")
     for machine, key in (a, KUBERNETES + "a"), (a, "/shared/a"), (site.w, "vulcand/backends/a"):
         assert "kept for keys without a quota" in flood(machine, key, 300_000)
     a.sh(token + "stead vault kv put secret/a b=c && stead vault token create")

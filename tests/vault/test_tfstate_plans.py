@@ -8,7 +8,6 @@ import shutil
 
 import pytest
 
-from harness.server import Server
 from harness.tfstate import PLAN, Backend, login, set_up, state_text, submit
 from harness.vault import b64
 from harness.wait import until
@@ -151,31 +150,6 @@ def test_a_backup_of_etcd_under_a_running_vault_revives_no_approval(etcd, join):
         etcd.start()
         return backup
     check_restore(join(), save, restore)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("quota", [38 << 20, 56 << 20])
-def test_states_leave_room_in_etcd_and_an_apply_is_refused_at_the_lock(join, quota):
-    def state():
-        return state_text(1, noise=b64(os.urandom(300_000)))
-    with Server(args=[f"--quota-backend-bytes={quota}"]) as etcd:
-        vault = set_up(join(etcd.start().url))
-        endless = Backend(vault, vault.root_token, "endless")
-        assert endless.lock().status == 200
-        t = Backend(vault, vault.root_token, "a")
-        while (response := t.lock()).status == 200:
-            assert [t.post(state()).status, t.unlock().status] == [200, 200]
-        assert "too little of that is left" in refusal(response) and submit(vault, t.token, "a", "create").status == 507
-        while (response := endless.post(state())).status == 200:
-            pass
-        assert "70%" in response.errors[0] and endless.unlock().status == 200 and login(vault, "ann", "developer")
-        vault.client.must(vault.client.write("kv/a", x=1))
-        assert etcd.api.Status().dbSizeInUse < 0.75 * quota
-        for name in "a", "endless":
-            for version in vault.client.read(f"terraform/versions/{name}").data["versions"][:-1]:
-                vault.client.must(vault.client.call("DELETE", f"terraform/versions/{name}", query={"version": version["version"]}))
-        etcd.api.Compact(revision=etcd.api.Status().header.revision, physical=True)
-        t.apply(state())
 
 
 def test_nobody_approves_their_own_plan(team, vault, root):

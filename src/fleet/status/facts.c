@@ -111,6 +111,8 @@ static void add_vault(struct arena *a, const struct vault_facts *facts, struct j
                   json_bool(a, facts->failure && !modes[facts->mode].problem));
     /* It is not among the problems, because a dead TPM must not stop a machine that serves. */
     json_set_cstr(report, "seal_fails", json_bool(a, facts->seal_fails));
+    if (facts->states_limit && *facts->states_limit)
+        set_text(a, report, "states_limit", facts->states_limit);
 }
 
 /* Release 0.3 looks for etcd's disk at the top of the report. */

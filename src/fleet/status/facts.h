@@ -67,8 +67,9 @@ enum vault_mode { VAULT_DOWN, VAULT_IS_SEALED, VAULT_WAITING, VAULT_STANDBY, VAU
 
 struct vault_facts {
     enum vault_mode mode;
-    const char *failure; /* Why it is down, does not serve, or could not take over. */
-    bool seal_fails;     /* It would not unseal by itself. */
+    const char *failure;      /* Why it is down, does not serve, or could not take over. */
+    bool seal_fails;          /* It would not unseal by itself. */
+    const char *states_limit; /* What will soon stop tofu's plans, as sys/health names it. */
 };
 
 struct facts {

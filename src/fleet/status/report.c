@@ -164,7 +164,9 @@ static void observe_disks(struct fleet *f, struct disk_fact *disks)
 static int read_health(struct fleet *f, struct json **ret, struct err *e)
 {
     return vault_call_anonymous(
-        f, "GET", "sys/health?standbyok=true&haunhealthycode=200&check_audit=true", NULL, ret, e);
+        f, "GET",
+        "sys/health?standbyok=true&haunhealthycode=200&check_audit=true&check_states=true", NULL,
+        ret, e);
 }
 
 /* vault knows only how its last entry fared, so one more request shows whether the cause is still
@@ -197,6 +199,7 @@ static const char *vault_failure(struct fleet *f, struct facts *facts, bool acti
     if (audit_fails(f, active, health))
         return active ? "vault refuses all requests, because it cannot write its audit log"
                       : "vault could not take over, because it cannot write its audit log";
+    facts->vault.states_limit = text_member(&f->a, health, "states_limit");
     facts->warning = audit_log_warning(f, health);
     return NULL;
 }

@@ -85,11 +85,21 @@ static void judge_etcd(struct judge *j)
         judge_add(j, j->problems, NULL, "etcd uses over 80% of its quota",
                   "Compact and defragment it, as in docs/guides/troubleshooting.md, \"When etcd is "
                   "full\".");
-    else if (quota && size > quota / 5 * 3 && !alarms->n &&
-             j->in->settings->storage == STORAGE_ETCD)
+}
+
+static void judge_states(struct judge *j, struct slice limit)
+{
+    if (slice_eq_str(limit, "etcd"))
         judge_add(j, j->notes, NULL,
-                  "etcd is over 60% full, and vault refuses states and plans at 70%",
-                  "See docs/guides/troubleshooting.md, \"When etcd is full\".");
+                  "etcd has little room for tofu's states, so vault may refuse plans",
+                  "Compact it or raise its quota, as in docs/guides/troubleshooting.md, \"When "
+                  "etcd is full\".");
+    else if (limit.n)
+        judge_add(
+            j, j->notes, NULL,
+            slice_eq_str(limit, "quota") ? "tofu's states and plans use over 80% of their quota"
+                                         : "vault cannot tell how much room tofu's states have",
+            "Type 'stead vault read MOUNT/usage', and see docs/reference/plan.md, \"Quota\".");
 }
 
 static void judge_vault(struct judge *j)
@@ -105,6 +115,7 @@ static void judge_vault(struct judge *j)
             set_text(j, vault, "active", r->machine->name);
         if (slice_eq_str(state->text, "sealed"))
             json_add(sealed, json_cstr(j->a, r->machine->name));
+        judge_states(j, json_get_str(r->json, "states_limit"));
         j->vault_serves |=
             slice_eq_str(state->text, "active") || slice_eq_str(state->text, "standby");
     }

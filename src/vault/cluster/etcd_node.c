@@ -68,17 +68,23 @@ static uint64_t with_snapshot(struct cluster *c, uint64_t bytes)
     return bytes + stats.used_bytes;
 }
 
-static int check_bulk_room(struct store_log *log, uint64_t bytes)
+static int measure(struct store_log *log)
 {
-    struct cluster *c = container_of(log, struct cluster, log);
-    const struct etcd_node *n = etcd_node_of(c);
+    const struct etcd_node *n = etcd_node_of(container_of(log, struct cluster, log));
+    uint64_t used_bytes = 0, quota_bytes = 0;
     struct etcd etcd = {0};
-    int r = etcd_open(&etcd, n->conf, (uint64_t)n->conf->request_timeout_s * NS_PER_S,
-                      &(struct err){0});
+    struct err e = {0};
+    /* An etcd that refuses to tell has no known quota. */
+    const bool is_away =
+        etcd_open(&etcd, n->conf, (uint64_t)n->conf->request_timeout_s * NS_PER_S, &e) < 0 ||
+        etcd_is_away(etcd_usage(&etcd, &used_bytes, &quota_bytes, &e));
 
-    r = r < 0 ? ERR_UNAVAILABLE : etcd_space_check_bulk(&etcd, with_snapshot(c, bytes));
     etcd_close(&etcd);
-    return r;
+    if (is_away)
+        return ERR_UNAVAILABLE;
+    log->used_bytes = used_bytes;
+    log->quota_bytes = quota_bytes;
+    return 0;
 }
 
 static int append(struct store_log *log, const struct batch *b, bool without_leader)
@@ -100,6 +106,8 @@ static int append(struct store_log *log, const struct batch *b, bool without_lea
     int r = etcd_log_append(&n->writer, b, lock_revision, patience_ns, &e);
     if (r == 0) {
         etcd_space_count(&n->space, &n->writer, b->changes.n);
+        log->used_bytes = n->space.reported_bytes + n->space.written_bytes;
+        log->quota_bytes = n->space.quota_bytes;
         compaction_count(n, b->changes.n);
         return 0;
     }
@@ -212,7 +220,7 @@ int etcd_node_open(const struct etcd_storage_conf *conf, struct store *s, bool p
     uint64_t timeout_ns = (uint64_t)conf->request_timeout_s * NS_PER_S;
     struct etcd_node *n = xcalloc(1, sizeof *n);
 
-    n->cluster.log = (struct store_log){append, unconfirmed, check_bulk_room};
+    n->cluster.log = (struct store_log){append, unconfirmed, measure};
     n->cluster.ha_enabled = conf->ha_enabled;
     n->conf = conf;
     cluster_init(&n->cluster, &ops, s);

@@ -5,7 +5,6 @@
 #define RESERVE_PART      8           /* Of the quota. Logins may use half of the reserve. */
 #define RESERVE_BYTES_MAX (64U << 20) /* Enough for tens of thousands of revocations. */
 #define BULK_PERCENT      70 /* Of the quota. Clients with quotas of their own go on until 85%. */
-#define MARGIN_PERCENT    5  /* Of the quota. A state may grow, and other applies may be running. */
 #define LARGE_BYTES       (64U << 10) /* Beside such a write, one more call costs little. */
 #define PAGE_BYTES        4096
 #define FRESH_NS          NS_PER_S /* Other clients use the quota too. */
@@ -40,16 +39,6 @@ bool etcd_space_admits(struct etcd_space *s, struct etcd *c, enum write_priority
     if (bytes >= LARGE_BYTES || !fits(s, priority, bytes))
         measure(s, c);
     return fits(s, priority, bytes);
-}
-
-int etcd_space_check_bulk(struct etcd *c, uint64_t bytes)
-{
-    struct etcd_space s = {0};
-
-    /* An etcd that refuses to tell has no known quota, as in measure. */
-    if (etcd_is_away(etcd_usage(c, &s.reported_bytes, &s.quota_bytes, &(struct err){0})))
-        return ERR_UNAVAILABLE;
-    return fits(&s, WRITE_BULK, bytes + s.quota_bytes / 100 * MARGIN_PERCENT) ? 0 : -ENOSPC;
 }
 
 void etcd_space_count(struct etcd_space *s, struct etcd *c, uint64_t bytes)

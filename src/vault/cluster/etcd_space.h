@@ -18,9 +18,6 @@ struct etcd_space {
  * admits a large write or refuses any. */
 bool etcd_space_admits(struct etcd_space *s, struct etcd *c, enum write_priority priority,
                        uint64_t bytes);
-/* Asks etcd whether that many bytes of WRITE_BULK would fit, and leave a margin for the work that
- * has begun already. Returns 0, -ENOSPC or ERR_UNAVAILABLE. */
-int etcd_space_check_bulk(struct etcd *c, uint64_t bytes);
 /* Counts a write that etcd has taken, and asks etcd if the figures are old. */
 void etcd_space_count(struct etcd_space *s, struct etcd *c, uint64_t bytes);
 

@@ -48,6 +48,7 @@ static const struct {
     {"ssh", "verify", WRITE_LOGIN},
     {"*", "force-unlock/*", WRITE_ESSENTIAL},
     {"*", "reject/*", WRITE_ESSENTIAL},
+    {"terraform-state", "prune", WRITE_ESSENTIAL},
 };
 
 enum write_priority request_priority(const struct request *rq)

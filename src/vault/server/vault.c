@@ -336,6 +336,7 @@ void vault_tick_mount(struct vault *v, struct slice path, bool minute)
         return;
     }
     const int r = vault_internal(v, tick_mount, &t);
+    write_priority_set(WRITE_DATA); /* The work may have raised it for its commit. */
     if (r < 0 && r != ERR_SEALED && r != ERR_NOT_LEADER)
         log_warn("core", "periodic work of a mount failed", LOG_STR("type", t.type),
                  LOG_STR("error", err_text(r)));

@@ -498,13 +498,9 @@ static void settle_uses(struct request *rq, int r)
 static const char *advice_for(const struct request *rq, int r)
 {
     if (r != -ENOSPC || !rq->mount || !rq->route ||
-        strcmp(rq->vault->conf.storage_type ?: "", "etcd") != 0)
+        strcmp(rq->vault->conf.storage_type ?: "", "etcd") != 0 ||
+        request_priority(rq) != WRITE_ESSENTIAL)
         return "";
-    if (request_priority(rq) != WRITE_ESSENTIAL)
-        return strcmp(rq->mount->engine->type, "terraform-state") != 0
-                   ? ""
-                   : ". States and plans may fill only 70% of etcd's quota: compact etcd, or raise "
-                     "its quota";
     return ". etcd's quota or disk is full: "
            "delete unneeded keys outside vault's path or free the disk, run "
            "'etcdctl compaction --physical REVISION', 'etcdctl defrag --cluster' and 'etcdctl "

@@ -11,9 +11,15 @@ void store_set_log(struct store *s, struct store_log *log)
     s->log = log;
 }
 
-int store_check_bulk_room(struct store *s, uint64_t bytes)
+void store_log_usage(const struct store *s, uint64_t *ret_used_bytes, uint64_t *ret_quota_bytes)
 {
-    return s->log && s->log->check_bulk_room ? s->log->check_bulk_room(s->log, bytes) : 0;
+    *ret_used_bytes = s->log ? s->log->used_bytes : 0;
+    *ret_quota_bytes = s->log ? s->log->quota_bytes : 0;
+}
+
+int store_log_measure(struct store *s)
+{
+    return s->log && s->log->measure ? s->log->measure(s->log) : 0;
 }
 
 bool store_has_log(const struct store *s)

@@ -26,17 +26,20 @@ struct store_log {
     /* It is called before a commit returns STORE_UNCONFIRMED, which is also the result if the store
      * could not keep an appended batch. The log may then be ahead of the store. It may be NULL. */
     void (*unconfirmed)(struct store_log *log);
-    /* As store_check_bulk_room. It may be NULL. */
-    int (*check_bulk_room)(struct store_log *log, uint64_t bytes);
+    /* As store_log_measure. It may be NULL. */
+    int (*measure)(struct store_log *log);
+    _Atomic uint64_t used_bytes, quota_bytes; /* For store_log_usage. */
 };
 
 /* Call it before the first transaction. The log must outlive the store's last commit. */
 void store_set_log(struct store *s, struct store_log *log);
 bool store_has_log(const struct store *s);
-/* Whether work may begin that will write this much with WRITE_BULK. Nothing is reserved. It may
- * wait for the network, on any thread. Returns 0, also without a quota; -ENOSPC; or
- * ERR_UNAVAILABLE. */
-int store_check_bulk_room(struct store *s, uint64_t bytes);
+/* How full the log's storage was at the last append or store_log_measure, with what its other
+ * clients have there. The quota is 0 if none is known. */
+void store_log_usage(const struct store *s, uint64_t *ret_used_bytes, uint64_t *ret_quota_bytes);
+/* Renews those figures. It may wait for the network, on any thread. Returns 0 or ERR_UNAVAILABLE.
+ */
+int store_log_measure(struct store *s);
 /* The directory that the store was opened in, or NULL if it is in memory or staging. */
 const char *store_dir(const struct store *s);
 

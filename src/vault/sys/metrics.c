@@ -12,6 +12,7 @@
 #include "vault/core/inflight.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
+#include "vault/engine/tfstate/space.h"
 #include "vault/engine/tfstate/tfstate.h"
 #include "vault/identity/lockout.h"
 #include "vault/raft/node.h"
@@ -377,6 +378,19 @@ static void add_store(struct request *rq, struct report *r)
     counter(r, SERIES("store.conflicts"), s.conflicts);
 }
 
+static int add_terraform_space(struct request *rq, void *report)
+{
+    const char *mount = arena_dup(rq->arena, rq->mount->path.p, rq->mount->path.n);
+    struct space s;
+    const int r = mount ? space_read(rq, &s) : -ENOMEM;
+
+    if (r == 0)
+        gauge(report, SERIES("terraform.used_bytes", "mount_point", mount), (double)s.used);
+    if (r == 0 && s.quota)
+        gauge(report, SERIES("terraform.quota_bytes", "mount_point", mount), (double)s.quota);
+    return r;
+}
+
 /* A record that the engine cannot read must not cost the server all its other metrics. */
 static void add_terraform(struct request *rq, struct report *r)
 {
@@ -386,6 +400,7 @@ static void add_terraform(struct request *rq, struct report *r)
         return;
     gauge(r, SERIES("terraform.locks"), (double)counts.locks);
     gauge(r, SERIES("terraform.held_plans"), (double)counts.held_plans);
+    (void)tfstate_each_mount(rq, add_terraform_space, r);
 }
 
 static void add_responses(struct report *r)

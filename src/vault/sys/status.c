@@ -5,6 +5,7 @@
 #include "vault/core/field.h"
 #include "vault/core/listener_conf.h"
 #include "vault/core/vault.h"
+#include "vault/engine/tfstate/tfstate.h"
 #include "vault/raft/node.h"
 #include "vault/seal/seal.h"
 #include "vault/store/store_log.h"
@@ -101,6 +102,10 @@ static int health(struct request *rq)
         out_bool(rq, "audit_unwritable", audit_unwritable(rq) != 0);
     if (!sealed && req_bool(rq, "check_audit") && audit_degraded(rq, !ha.active))
         out_bool(rq, "audit_degraded", true);
+    const char *limit =
+        !sealed && ha.active && req_bool(rq, "check_states") ? tfstate_near_limit(rq) : NULL;
+    if (limit)
+        out_cstr(rq, "states_limit", limit);
     if (raft_node_of(rq->vault))
         out_bool(rq, "removed_from_cluster", ha.removed);
     seal_status_redact(rq, out(rq));
@@ -243,7 +248,8 @@ static const struct field health_fields[] = {
     {"standbyok", F_BOOL},  {"perfstandbyok", F_BOOL},  {"activecode", F_INT},
     {"standbycode", F_INT}, {"drsecondarycode", F_INT}, {"performancestandbycode", F_INT},
     {"sealedcode", F_INT},  {"uninitcode", F_INT},      {"haunhealthycode", F_INT},
-    {"removedcode", F_INT}, {"check_audit", F_BOOL},    {NULL, F_END}};
+    {"removedcode", F_INT}, {"check_audit", F_BOOL},    {"check_states", F_BOOL},
+    {NULL, F_END}};
 
 const struct route status_routes[] = {
     {"health", .read = health, .fields = health_fields, .anon = true, .token_helps = true,

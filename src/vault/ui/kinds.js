@@ -102,7 +102,7 @@ export const ENGINES = {
     config('config', 'url schema binddn bindpass userdn', {uses: [rotateRoot('rotate-root')]})]},
   'terraform-state': {label: 'terraform-state: states and plans of OpenTofu', views: [plansView,
     items('rule', 'rules', 'protected hold_all hold_deletes hold_replacements hold_types', {nested: true, loss: 'Its states need no approvals any more, unless a rule above covers them.'}),
-    config('config', 'max_versions max_history_bytes')]},
+    config('config', 'max_versions max_history_bytes quota_bytes')]},
 };
 
 /** @param {string} type @param {string} ofRole @param {string} ofConfig */

@@ -6,6 +6,7 @@
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
 #include "vault/engine/tfstate/record.h"
+#include "vault/engine/tfstate/space.h"
 
 /* A commit of this size takes about as long as a small one, and is one request to etcd. */
 #define PIECE_BYTES  ((size_t)256 << 10)
@@ -16,9 +17,10 @@
 struct upload {
     const struct mount *mount;
     struct slice id, content;
-    size_t index, last; /* of the pieces */
-    struct slice piece; /* This is the one at `index`, as it is stored. */
-    uint8_t *packed;    /* This is the room for a compressed piece. */
+    size_t index, last;     /* of the pieces */
+    struct slice piece;     /* This is the one at `index`, as it is stored. */
+    uint8_t *packed;        /* This is the room for a compressed piece. */
+    struct request *client; /* This is the request that gets a refusal. */
 };
 
 static struct slice piece_key(struct request *rq, struct slice blob, size_t index, bool is_packed)
@@ -68,17 +70,39 @@ static int put_piece(struct request *rq, const struct upload *u)
     return view_put(&rq->view, piece_key(rq, u->id, u->index, u->piece.p == u->packed), u->piece);
 }
 
+/* Each piece is checked, so that uploads at the same time do not all count on the same room. */
+static int enter_and_check(struct request *rq, const struct upload *u)
+{
+    const char *refusal = NULL;
+
+    rq->mount = u->mount;
+    const int r =
+        tf_record_enter_mount(rq, u->mount) ?: space_check(rq, SPACE_SAVE, u->piece.n, &refusal);
+    return r == 0 && refusal ? req_fail(u->client, 507, "%s", refusal) : r;
+}
+
 static int store_early_piece(struct request *rq, void *ctx)
 {
     const struct upload *u = ctx;
     struct json *record = json_obj(rq->arena);
-    int r = tf_record_enter_mount(rq, u->mount);
+    int r = enter_and_check(rq, u);
 
     json_set_cstr(record, "created", tf_record_now(rq));
     if (r == 0)
         r = u->index ? tf_record_get(rq, "upload", u->id, &record)
                      : tf_record_put(rq, "upload", u->id, record);
     return r ?: put_piece(rq, u);
+}
+
+static int delete_pieces(struct request *rq, struct slice blob)
+{
+    if (blob.n != ID_CHARS)
+        return ERR_DATA_DAMAGED;
+    const struct slice dir = view_keyf(&rq->view, "blob/%.*s/", SLICE_ARG(blob));
+    if (!dir.n)
+        return -ENOMEM;
+    const struct view pieces = view_sub_slice(&rq->view, dir);
+    return view_delete_all(&pieces);
 }
 
 static int remove_upload(struct request *rq, struct slice id)
@@ -89,7 +113,7 @@ static int remove_upload(struct request *rq, struct slice id)
     /* Without the record, the last commit has been made after all, and the blob is in use. */
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    return blob_delete(rq, id) ?: tf_record_delete(rq, "upload", id);
+    return delete_pieces(rq, id) ?: tf_record_delete(rq, "upload", id);
 }
 
 static int abandon(struct request *rq, void *ctx)
@@ -102,7 +126,7 @@ static int abandon(struct request *rq, void *ctx)
 static int finish(struct request *rq, const struct upload *u, blob_decide_fn *decide, void *ctx)
 {
     struct json *record;
-    int r = tf_record_enter_mount(rq, u->mount);
+    int r = enter_and_check(rq, u);
 
     if (r == 0 && u->last)
         r = tf_record_get(rq, "upload", u->id, &record);
@@ -110,17 +134,20 @@ static int finish(struct request *rq, const struct upload *u, blob_decide_fn *de
         r = decide(rq, u->id, ctx);
     if (r != BLOB_KEEP)
         return r ?: remove_upload(rq, u->id);
-    return put_piece(rq, u) ?: u->last ? tf_record_delete(rq, "upload", u->id) : 0;
+    r = u->last ? tf_record_delete(rq, "upload", u->id) : 0;
+    return r ?: put_piece(rq, u) ?: space_count(rq, u->id, 1);
 }
 
 int blob_store(struct request *rq, struct slice content, blob_decide_fn *decide, void *ctx)
 {
     assert(content.n && !rq->root.txn);
-    struct upload u = {rq->mount, ident_hex(rq->arena, ID_CHARS), content,
+    struct upload u = {rq->mount,
+                       ident_hex(rq->arena, ID_CHARS),
+                       content,
                        .last = (content.n - 1) / PIECE_BYTES,
-                       .packed = arena_alloc(rq->arena, MIN(content.n, PIECE_BYTES))};
+                       .packed = arena_alloc(rq->arena, MIN(content.n, PIECE_BYTES)),
+                       .client = rq};
     int r = u.id.n && u.packed ? 0 : -ENOMEM;
-    const enum write_priority earlier = write_priority_set(WRITE_BULK);
 
     for (size_t i = 0; r == 0 && i <= u.last; i++) {
         choose_piece(&u, i);
@@ -132,7 +159,6 @@ int blob_store(struct request *rq, struct slice content, blob_decide_fn *decide,
         r = vault_internal_begin(rq->vault, rq->arena, rq)
                 ?: vault_internal_end(rq, finish(rq, &u, decide, ctx));
     }
-    write_priority_set(earlier);
     if (r < 0 && u.last) /* If this fails as well, blob_tidy removes the pieces. */
         (void)vault_internal(rq->vault, abandon, &u);
     return r;
@@ -158,13 +184,7 @@ int blob_read(struct request *rq, struct slice blob, int64_t bytes, struct slice
 
 int blob_delete(struct request *rq, struct slice blob)
 {
-    if (blob.n != ID_CHARS)
-        return ERR_DATA_DAMAGED;
-    const struct slice dir = view_keyf(&rq->view, "blob/%.*s/", SLICE_ARG(blob));
-    if (!dir.n)
-        return -ENOMEM;
-    const struct view pieces = view_sub_slice(&rq->view, dir);
-    return view_delete_all(&pieces);
+    return space_count(rq, blob, -1) ?: delete_pieces(rq, blob);
 }
 
 int blob_tidy(struct request *rq)

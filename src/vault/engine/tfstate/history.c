@@ -1,10 +1,8 @@
 #include "vault/engine/tfstate/history.h"
 
-#include "vault/core/place.h"
-#include "vault/core/vault.h"
 #include "vault/engine/tfstate/blob.h"
 #include "vault/engine/tfstate/record.h"
-#include "vault/store/store_log.h"
+#include "vault/engine/tfstate/space.h"
 
 #define VERSIONS_DEFAULT 100
 #define VERSIONS_MAX     1000 /* The list of a state's versions is one record. */
@@ -17,7 +15,7 @@
 #define NUMBER_TEXT(x) TEXT_OF(x)
 
 struct limits {
-    int64_t versions, bytes;
+    int64_t versions, bytes, quota_bytes;
 };
 
 static int load_limits(struct request *rq, struct limits *ret)
@@ -26,7 +24,8 @@ static int load_limits(struct request *rq, struct limits *ret)
     const int r = tf_record_get(rq, "config", SLICE_LIT("history"), &config);
 
     *ret = (struct limits){json_get_i64(config, "max_versions", VERSIONS_DEFAULT),
-                           json_get_i64(config, "max_history_bytes", BYTES_DEFAULT)};
+                           json_get_i64(config, "max_history_bytes", BYTES_DEFAULT),
+                           json_get_i64(config, "quota_bytes", 0)};
     return r == -ENOENT ? 0 : r;
 }
 
@@ -115,6 +114,20 @@ int history_save(struct request *rq, struct history *h)
     return tf_record_put(rq, "state", h->name, record);
 }
 
+int history_prune(struct request *rq, struct slice name, int64_t versions)
+{
+    const struct limits max = {versions, INT64_MAX};
+    const struct json *excess;
+    struct history h = {0};
+    int r = history_load(rq, name, &h);
+
+    if (r != 0 || !find_excess(&h, &max))
+        return r;
+    while (r == 0 && (excess = find_excess(&h, &max)))
+        r = history_remove(rq, &h, excess);
+    return r ?: history_save(rq, &h);
+}
+
 int history_check_room(struct request *rq, struct slice name, const char **ret_refusal)
 {
     struct history h = {0};
@@ -123,15 +136,7 @@ int history_check_room(struct request *rq, struct slice name, const char **ret_r
     if (r != 0)
         return r;
     const int64_t bytes = json_get_i64(history_find(&h, h.current), "bytes", 0);
-    place_wait(rq->vault, true);
-    r = store_check_bulk_room(rq->vault->store, APPLY_COPIES * (uint64_t)bytes);
-    place_wait(rq->vault, false);
-    if (r != -ENOSPC)
-        return r;
-    *ret_refusal = "etcd's data and a second copy of vault's store may fill only 70% of etcd's "
-                   "quota, and too little of that is left for an apply. Compact etcd, delete old "
-                   "versions, or raise the quota.";
-    return 0;
+    return space_check(rq, SPACE_BEGIN, APPLY_COPIES * (uint64_t)bytes, ret_refusal);
 }
 
 static struct json *limits_record(struct request *rq, const struct limits *max)
@@ -140,6 +145,7 @@ static struct json *limits_record(struct request *rq, const struct limits *max)
 
     json_set_cstr(record, "max_versions", json_i64(rq->arena, max->versions));
     json_set_cstr(record, "max_history_bytes", json_i64(rq->arena, max->bytes));
+    json_set_cstr(record, "quota_bytes", json_i64(rq->arena, max->quota_bytes));
     return record;
 }
 
@@ -163,6 +169,10 @@ static int write_limits(struct request *rq)
         max.versions = req_int(rq, "max_versions");
     if (req_given(rq, "max_history_bytes"))
         max.bytes = req_int(rq, "max_history_bytes");
+    if (req_given(rq, "quota_bytes"))
+        max.quota_bytes = req_int(rq, "quota_bytes");
+    if (max.quota_bytes < 0)
+        return req_fail(rq, 400, "quota_bytes must not be negative");
     if (max.versions < 1 || max.versions > VERSIONS_MAX || max.bytes < 1)
         return req_fail(rq, 400, "max_versions is from 1 to %d, and max_history_bytes is above 0",
                         VERSIONS_MAX);
@@ -173,9 +183,11 @@ static const struct field limit_fields[] = {
     {"max_versions", F_INT, NUMBER_TEXT(VERSIONS_DEFAULT), "How many versions of a state are kept"},
     {"max_history_bytes", F_INT, NUMBER_TEXT(BYTES_DEFAULT),
      "How large the versions of a state may be together"},
+    {"quota_bytes", F_INT, "0",
+     "For all states and plans; 0 means an eighth of etcd's quota, or none without etcd"},
     {NULL}};
 
 const struct route history_routes[] = {{"config", .read = read_limits, .write = write_limits,
                                         .fields = limit_fields,
-                                        .help = "The limits on the history of each state"},
+                                        .help = "The quota, and the limits on each history"},
                                        {NULL}};

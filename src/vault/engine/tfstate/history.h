@@ -29,8 +29,9 @@ struct json *history_find(const struct history *h, int64_t number);
 int64_t history_add(struct request *rq, struct history *h, struct json *version);
 /* Removes a version, and its blob unless another version has the same. */
 int history_remove(struct request *rq, struct history *h, const struct json *version);
-/* Sets *ret_refusal to advice if the states' share of etcd has too little room for an apply of this
- * state. Returns 0, or the storage's error. */
+/* Deletes all but that many of the newest accepted versions. Returns 0, or the storage's error. */
+int history_prune(struct request *rq, struct slice name, int64_t versions);
+/* Does space_check for the beginning of an apply of this state. */
 int history_check_room(struct request *rq, struct slice name, const char **ret_refusal);
 
 /* The route "config", with the limits. */

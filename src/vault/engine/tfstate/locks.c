@@ -184,7 +184,7 @@ static int take_lock(struct request *rq)
     r = check_capabilities(rq, name, writes, &refusal);
     if (r == 0 && !refusal)
         r = check_protection(rq, name, operation, &refusal);
-    if (r == 0 && !refusal && !held && slice_eq_str(operation, "OperationTypeApply"))
+    if (r == 0 && !refusal && !held && writes)
         r = history_check_room(rq, name, &refusal);
     if (r < 0 || refusal)
         return r ?: refuse(rq, NULL, refusal);

@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "vault/engine/engine_testing.h"
+#include "vault/engine/tfstate/space.h"
 #include "vault/engine/tfstate/tfstate.h"
 
 #define MOUNT   "logical/rig/"
@@ -26,6 +27,8 @@ static const struct entry {
     {MOUNT "plan/s/running", PLAN("s/running", "applying", BLOB("c"))},
     {MOUNT "blob/" BLOB("c") "/0", "its file"},
     {MOUNT "blob/" BLOB("d") "/0", "a piece of a state"},
+    {MOUNT "config/usage", "{\"format\":1,\"bytes\":99999}"},
+    {MOUNT "usage/" BLOB("d") "+1", "{\"format\":1,\"bytes\":99999}", 1},
 };
 
 static int put_entries(struct request *rq, void *ctx)
@@ -40,10 +43,15 @@ static int check_entries(struct request *rq, void *ctx)
 {
     const int64_t age_s = (int64_t)(rq->now_ns / NS_PER_S) - RIG_START_S;
     struct slice value;
+    struct space space;
 
     for (const struct entry *e = entries; e < entries + ARRAY_LEN(entries); e++)
         assert_int_equal(view_get(&rq->root, slice_str(e->key), &value),
                          e->gone_after_s && age_s >= e->gone_after_s ? -ENOENT : 0);
+    /* The wrong count is corrected. Each complete blob here counts for a little over 512 bytes. */
+    rq->view = view_sub(&rq->root, MOUNT);
+    assert_int_equal(space_read(rq, &space), 0);
+    assert_int_equal(space.used / 512, age_s < 7 * 86400L ? 3 : 2);
     return 0;
 }
 

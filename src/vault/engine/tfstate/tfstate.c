@@ -1,22 +1,80 @@
 #include "vault/engine/tfstate/tfstate.h"
 
 #include "vault/core/mount.h"
+#include "vault/core/place.h"
+#include "vault/core/vault.h"
 #include "vault/engine/tfstate/blob.h"
 #include "vault/engine/tfstate/history.h"
 #include "vault/engine/tfstate/locks.h"
 #include "vault/engine/tfstate/plan_record.h"
 #include "vault/engine/tfstate/record.h"
 #include "vault/engine/tfstate/rules.h"
+#include "vault/engine/tfstate/space.h"
 #include "vault/engine/tfstate/states.h"
 #include "vault/engine/tfstate/webhook.h"
 
 static int tidy(struct request *rq)
 {
-    return blob_tidy(rq) ?: plan_tidy(rq);
+    write_priority_set(WRITE_ESSENTIAL); /* Deleting a plan also writes the count. */
+    return space_refresh(rq) ?: blob_tidy(rq) ?: plan_tidy(rq);
 }
 
-static int count_mount(struct request *rq, struct tfstate_counts *counts)
+struct pruning {
+    struct request *client;
+    struct slice name;
+};
+
+static int prune_state(struct request *rq, void *pruning)
 {
+    const struct pruning *p = pruning;
+
+    return tf_record_enter_mount(rq, p->client->mount)
+               ?: history_prune(rq, p->name, req_int(p->client, "keep_versions"));
+}
+
+static int prune_plan(struct request *rq, void *pruning)
+{
+    const struct pruning *p = pruning;
+    struct plan plan = {0};
+    const int r = tf_record_enter_mount(rq, p->client->mount) ?: plan_load(rq, p->name, &plan);
+
+    if (r != 0 || plan_is_open(&plan) || plan.status == PLAN_APPLYING)
+        return r == -ENOENT ? 0 : r;
+    return plan_delete(rq, &plan);
+}
+
+/* Each record gets a transaction of its own, so that none is large or runs again and again. */
+static int prune_all(struct request *rq, const char *dir,
+                     int (*step)(struct request *rq, void *pruning))
+{
+    struct json *records;
+    int r = tf_record_all(rq, dir, &records);
+
+    json_each (record, records)
+        r = r ?: vault_internal(rq->vault, step, &(struct pruning){rq, record->key});
+    return r;
+}
+
+static int prune(struct request *rq)
+{
+    if (req_int(rq, "keep_versions") < 1)
+        return req_fail(rq, 400, "give keep_versions, which is at least 1");
+    return place_long(rq) ?: prune_all(rq, "plan", prune_plan) ?: prune_all(rq, "state", prune_state);
+}
+
+static int read_usage(struct request *rq)
+{
+    struct space s = {0};
+    const int r = space_ask_etcd(rq) ?: space_read(rq, &s);
+
+    out_i64(rq, "used_bytes", (int64_t)s.used);
+    out_i64(rq, "quota_bytes", (int64_t)s.quota);
+    return r;
+}
+
+static int count_mount(struct request *rq, void *ctx)
+{
+    struct tfstate_counts *counts = ctx;
     struct json *locks = NULL, *plans = NULL;
     int r = tf_record_all(rq, "lock", &locks) ?: tf_record_all(rq, "plan", &plans);
 
@@ -36,26 +94,56 @@ static int count_mount(struct request *rq, struct tfstate_counts *counts)
     return 0;
 }
 
-int tfstate_count(struct request *rq, struct tfstate_counts *ret)
+int tfstate_each_mount(struct request *rq, int (*visit)(struct request *rq, void *ctx), void *ctx)
 {
+    const struct mount *own_mount = rq->mount;
     const struct view own = rq->view;
     const struct mounts *mounts;
     int r = mounts_get(&rq->root, &mounts);
 
-    *ret = (struct tfstate_counts){0};
     for (size_t i = 0; r == 0 && i < mounts_count(mounts); i++) {
-        const struct mount *m = mounts_nth(mounts, i);
-        if (m->engine != &tfstate_engine)
+        rq->mount = mounts_nth(mounts, i);
+        if (rq->mount->engine != &tfstate_engine)
             continue;
-        rq->view = view_sub_slice(&rq->root, m->storage);
-        r = count_mount(rq, ret);
+        rq->view = view_sub_slice(&rq->root, rq->mount->storage);
+        r = visit(rq, ctx);
     }
+    rq->mount = own_mount;
     rq->view = own;
     return r;
 }
 
-static const struct route *const more[] = {lock_routes,    plan_routes,    rules_routes,
-                                           history_routes, webhook_routes, NULL};
+int tfstate_count(struct request *rq, struct tfstate_counts *ret)
+{
+    *ret = (struct tfstate_counts){0};
+    return tfstate_each_mount(rq, count_mount, ret);
+}
+
+static int judge_mount(struct request *rq, void *ctx)
+{
+    struct space s;
+
+    return space_read(rq, &s) ?: (int)space_judge(&s, SPACE_WARN, 0);
+}
+
+const char *tfstate_near_limit(struct request *rq)
+{
+    static const char *const names[] = {[SPACE_OVER_QUOTA] = "quota", [SPACE_ETCD_FULL] = "etcd"};
+    const int r = tfstate_each_mount(rq, judge_mount, NULL);
+
+    return r < 0 ? "unknown" : names[r];
+}
+
+static const struct field prune_fields[] = {
+    {"keep_versions", F_INT, NULL, "How many versions of each state stay"}, {NULL}};
+static const struct route space_routes[] = {
+    {"usage", .read = read_usage, .help = "What states and plans take, and the quota in effect"},
+    {"prune", .write = prune, .fields = prune_fields,
+     .help = "Deletes old versions, and the plans that can no longer be applied"},
+    {NULL}};
+
+static const struct route *const more[] = {
+    lock_routes, plan_routes, rules_routes, history_routes, webhook_routes, space_routes, NULL};
 
 const struct engine tfstate_engine = {
     .type = "terraform-state",
