@@ -26,14 +26,14 @@ class Check:
         return subprocess.run([self.program, *map(str, arguments)], cwd=self.directory, env={**os.environ, **(env or {})},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
 
-    def report(self, *arguments, env=None):
-        """The json reporter's document for `exec ARGUMENTS`, whose profiles have to load."""
+    def report(self, *arguments, env=None, loads=True):
+        """The json reporter's document for `exec ARGUMENTS`, whose profiles have to load, or else must not."""
         done = self.run("exec", *arguments, "--reporter", "json", env=env)
-        assert done.returncode in (0, 100, 101), done.stderr
+        assert done.returncode in ((0, 100, 101) if loads else (102,)), done.stderr
         return json.loads(done.stdout)
 
-    def controls(self, *arguments, env=None):
-        return {control["id"]: control for profile in self.report(*arguments, env=env)["profiles"] for control in profile["controls"]}
+    def controls(self, *arguments, **options):
+        return {control["id"]: control for profile in self.report(*arguments, **options)["profiles"] for control in profile["controls"]}
 
     def results(self, source, *arguments, env=None):
         """The results of a file of controls with this source, which is written to test.rb."""

@@ -102,11 +102,11 @@ def test_an_unknown_value_outside_a_control_fails_the_rest_of_its_file(check, un
     a, b, c, computed = (f"control({name}) {{ describe(1) {{ it {{ should eq 1 }} }} }}\n" for name in ("'a'", "'b'", "'c'", "1 + 1"))
     check.write("p/controls/1.rb", f"{a}{unknown}\n{b}")
     check.write("p/controls/2.rb", c)
-    found = {name: outcomes(control["results"]) for name, control in check.controls("p").items()}
+    found = {name: outcomes(control["results"]) for name, control in check.controls("p", loads=False).items()}
     assert found == {"a": ["passed"], "b": ["error"], "c": ["passed"]}
     assert check.run("exec", "p", "--tags", "any").returncode == 102
     check.write("p/controls/1.rb", f"{unknown}\n{b}{computed}")
-    assert list(check.controls("p")) == ["b", "(rest of p/controls/1.rb)", "c"]
+    assert list(check.controls("p", loads=False)) == ["b", "c"]
     assert check.run("exec", "p", "--controls", "/[2c]/").returncode == 102
 
 
@@ -115,9 +115,9 @@ def test_an_error_outside_controls_costs_only_its_file(check, mistake):
     passes = "describe(1) { it { should eq 1 } }"
     check.write("p/controls/1.rb", f"control('a') {{ {passes} }}\ncontrol('both') {{ {passes} }}")
     check.write("p/controls/2.rb", f"{mistake}\ncontrol('both') {{ {passes} }}\n{passes}")
-    controls = check.controls("p")
+    controls = check.controls("p", loads=False)
     found = {name: outcomes(control["results"]) for name, control in controls.items()}
-    assert found == {"a": ["passed"], "both": ["error"], "(rest of p/controls/2.rb)": ["error"]}
+    assert found == {"a": ["passed"], "both": ["error"]}
     assert "p/controls/2.rb:1: " in controls["both"]["results"][0]["message"]
     for text in (f"only_if {{ false }}\n{mistake}", f"{mistake}\nskip_control 'a'"):
         check.write("p/controls/2.rb", text)
@@ -181,4 +181,4 @@ def test_a_library_uses_the_insides_of_inspec_and_rspec(check):
     assert list(controls) == ["own", "void"] and controls["void"]["impact"] == 0
     assert outcomes(controls["own"]["results"]) == ["passed", "failed", "passed"]
     check.write("p/libraries/more.rb", "RSpec.configure { |c| c.before { } }")
-    assert "(error in p/libraries/more.rb:1)" in check.controls("p")
+    assert "p/libraries/more.rb:1: " in check.run("exec", "p").stderr

@@ -198,7 +198,7 @@ def test_a_wrapper_chooses_controls_of_its_dependency(check, wrapper, expected):
 def test_requiring_an_unknown_control_is_an_error(check):
     profile(check, "base")
     profile(check, "p", "depends:\n- name: base\n  path: ../base\n", "require_controls 'base' do\n control 'x'\nend")
-    assert check.controls("p")["x"]["results"][0]["message"] == "the profile base has no control 'x'"
+    assert refusal(check, "p") == (102, "p/controls/a.rb:2: the profile base has no control 'x'")
 
 
 def test_a_dependency_that_has_failed_is_not_hidden_by_rescue(check):

@@ -6,9 +6,9 @@ import pytest
 PASSES = "describe(1) { it { should eq 1 } }"
 
 
-def outcomes(check, *flags):
+def outcomes(check, *flags, loads=False):
     return {name: " ".join("error" if "exception" in result else result["status"] for result in control["results"])
-            for name, control in check.controls("p", *flags).items()}
+            for name, control in check.controls("p", *flags, loads=loads).items()}
 
 
 @pytest.mark.parametrize("mistake", ["Parslet::Parser", "nil.size", "raise 'no'"])
@@ -26,7 +26,7 @@ def test_a_failed_library_fails_its_users(check, mistake):
         control('helper') {{ helper }}
         control('constant') {{ Own rescue {PASSES} }}
         control('other') {{ tag 't'; {PASSES} }}""")
-    selected = {"other": "passed", "(error in p/libraries/own.rb:1)": "error"}
+    selected = {"other": "passed"}
     assert outcomes(check) == dict.fromkeys(["resource", "matcher", "helper", "constant"], "error") | selected
     assert outcomes(check, "--tags", "t") == outcomes(check, "--controls", "other") == selected
 
@@ -36,42 +36,41 @@ def test_a_file_goes_on_without_a_gem(check):
     check.write("p/libraries/own.rb", "require 'a_gem'\ndef plain = 1\ndef fancy = AGem.new")
     check.write("p/libraries/prepared.rb", "begin; require 'other'; rescue LoadError; FALLBACK = 1; end")
     check.write("p/controls/a.rb", f"require 'a_gem'\ncontrol('a') {{ plain + FALLBACK; {PASSES} }}\ncontrol('b') {{ fancy }}")
-    assert outcomes(check) == {"a": "passed", "b": "error", "(error in p/libraries/own.rb:1)": "error"}
-
-
-def test_only_require_loads_a_library_in_a_subdirectory(check):
-    check.write("p/libraries/a/unused.rb", "this is ( no Ruby")
-    check.write("p/libraries/a/part.rb", "class Part < Base; end")
-    check.write("p/libraries/b.rb", "class Base; end\nrequire 'a/part'\nclass Process < Inspec.resource(1)\n  name 'own'\nend")
-    check.write("p/controls/a.rb", f"control('a') {{ [Part, own]; {PASSES} }}")
-    assert outcomes(check) == {"a": "passed"}
-
-
-def test_a_file_goes_on_after_a_failed_assignment_or_test(check):
-    check.write("p/controls/a.rb", f"""
-        good = command('echo 1 | tee -a {check.directory}/runs').stdout.to_i
-        control('before') {{ {PASSES} }}
-        port = input('none')
-        derived = [
-        port]
-        describe file(nil) do
-          it {{ should exist }}
-        end
-          control('direct') {{ {PASSES} if port }}
-        control('derived') {{ describe(1) {{ it {{ should_not eq derived }} }} }}
-        control('after') {{ port(1); describe(good) {{ it {{ should eq 1 }} }} }}""")
-    found = outcomes(check)
-    assert [found.pop(name) for name in ("before", "direct", "derived", "after")] == ["passed", "error", "error", "passed"]
-    assert list(found.values()) == ["error"] * 3
-    assert (check.directory / "runs").read_text() == "1\n"
-
-
-@pytest.mark.parametrize("mistake", ["list = nil.size", "list << nil.size", "@list = nil.size", "only_if { nil.size }",
-                                     "x = nil.size\nx ||= 1", "x = nil.each { list << 1 }", "`true`\nx = nil.size",
-                                     "nil.each do\n  describe(1) { }\n  list << 1\nend"])
-def test_a_failure_that_could_change_later_controls_fails_them(check, mistake):
-    check.write("p/controls/a.rb", f"list = []\ncontrol('a') {{ {PASSES} }}\n{mistake}\ncontrol('b') {{ {PASSES} }}")
     assert outcomes(check) == {"a": "passed", "b": "error"}
+
+
+def test_every_report_has_the_error_and_the_other_controls(check):
+    check.write("p/libraries/own.rb", "raise 'broken'")
+    check.write("p/controls/a.rb", f"control('fine') {{ title 't'; {PASSES} }}")
+    for reporter in "cli", "json", "junit2", "html", "prometheus":
+        done = check.run("exec", "p", "--reporter", reporter)
+        assert (done.returncode, done.stderr) == (102, "stead check: p/libraries/own.rb:1: broken\n")
+        assert "fine" in done.stdout and ('_up{target="local://"} 0' if reporter == "prometheus" else "broken") in done.stdout
+
+
+def test_a_library_may_rescue_the_failure_of_another(check):
+    check.write("p/libraries/a.rb", "begin; require 'b'; rescue RuntimeError; FALLBACK = 1; end")
+    check.write("p/libraries/b.rb", "raise 'no'")
+    check.write("p/controls/a.rb", f"control('a') {{ FALLBACK; {PASSES} }}")
+    assert outcomes(check, loads=True) == {"a": "passed"}
+
+
+@pytest.mark.parametrize("unused", ["this is ( no Ruby", "require 'a_gem'", "exit 1", b"\xff\xfe",
+                                    "class Half < Inspec.resource(1)\n  name 'file'\n  nil.size\nend"])
+def test_libraries_in_subdirectories_are_loaded_if_they_can_be(check, unused):
+    check.write("p/libraries/a/unused.rb", unused)
+    check.write("p/libraries/a/first.rb", "class First; end")
+    check.write("p/libraries/a/part.rb", "class Part < Base; end")
+    check.write("p/libraries/b.rb", "class Base < First; end\nrequire 'a/part'\nclass Process < Inspec.resource(1)\n  name 'own'\nend")
+    check.write("p/controls/a.rb", f"control('a') {{ [Part, own, file('/').mode]; {PASSES} }}")
+    done = check.run("exec", "p")
+    assert done.returncode == 0 and "left out: p/libraries/a/unused.rb" in done.stderr and "part.rb" not in done.stderr
+
+
+def test_a_library_fails_each_control_that_requires_it(check):
+    check.write("p/libraries/a/half.rb", "BAD = []\nBAD << nil.size")
+    check.write("p/controls/a.rb", "%w[a b].each { |id| control(id) { describe(1) { it { require 'a/half'; should_not be_in BAD } } } }")
+    assert outcomes(check) == {"a": "error", "b": "error"}
 
 
 def test_an_overlay_names_controls_that_its_base_lacks(check):

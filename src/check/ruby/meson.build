@@ -11,5 +11,5 @@ check_ruby_on_demand = ruby_libraries + files(
   'core/set.rb', 'core/version.rb', 'dsl/waiver.rb', 'dsl/source.rb', 'dsl/lock.rb',
   'report/cli.rb', 'report/commands.rb', 'report/html.rb', 'report/json.rb', 'report/junit.rb', 'report/prometheus.rb')
 check_ruby_on_demand += files('core/csv.rb', 'core/ipaddr.rb', 'core/mash.rb', 'core/stdlib.rb', 'core/yaml_writer.rb')
-check_ruby_on_demand += files('core/local.rb', 'core/text.rb', 'core/timeout.rb', 'dsl/recovery.rb')
+check_ruby_on_demand += files('core/local.rb', 'core/text.rb', 'core/timeout.rb')
 check_ruby_on_demand += check_resource_ruby + check_goss_ruby

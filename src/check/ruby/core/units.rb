@@ -75,7 +75,7 @@ class Module
   def const_missing(name)
     Stead::Units.resolve(self, name) do
       # A plain `rescue` must not turn what a failed file would have defined into a result.
-      cause = Stead::Code.failures.values.first
+      cause = Stead::Code.failures.first
       raise Stead::ProfileError, "uninitialized constant #{name}, after #{cause}" if cause
 
       raise NameError.new("uninitialized constant #{name}", name)

@@ -17,7 +17,7 @@ module Stead
     @files = {}
     @frames = {}
     @required = {}
-    @failures = {}
+    @failures = []
 
     class << self
       attr_reader :failures
@@ -58,16 +58,39 @@ module Stead
         load(path).run(Library.new, Object)
         true
       rescue StandardError, ScriptError => e
-        disable(Files.text(path), record(e, path))
-        raise e if within_control?
+        @required[path] = false # As in Ruby, the next `require` tries again.
+        disable(Files.text(path), Stead.explain(e, path)) unless @optional
+        record(Stead.explain(e, path)) if within_control? && Profile.current.code_paths.include?(path)
+        raise e
       end
 
+      # Runs a library, unless another has already tried to. The profile goes on after an error.
+      def load_library(path)
+        require_file(path) unless @required.key?(path)
+      rescue StandardError, ScriptError => e
+        @required[path] = true
+        record(Stead.explain(e, path))
+      end
+
+      # InSpec loads a file in a subdirectory of libraries/ only by `require`, so only there is its failure an error.
+      # Returns a text if it fails.
+      def load_optional(path)
+        before = [@required.dup, Resources.custom.dup]
+        @optional = true
+        require_file(path)
+        nil
+      rescue StandardError, ScriptError => e
+        @required, Resources.custom = before
+        Stead.explain(e, path)
+      ensure
+        @optional = false
+      end
+
+      def required?(path) = @required.key?(path)
       def within_control?() = !Stead.notes.nil?
 
-      # Keeps an error after which the profile goes on, and returns its text. Each becomes a control that fails.
-      def record(error, path)
-        Stead.explain(error, path).tap { |cause| failures["(error in #{Code.places(error.backtrace).first || path})"] ||= cause }
-      end
+      # Keeps and returns the text of an error after which the profile goes on. It is reported as not loaded all the same.
+      def record(cause) = Stead.mask(cause).tap { |text| @failures |= [text] }
 
       # Without this, tests could get built-in resources and matchers in place of those of a library that has failed.
       def disable(text, cause)
@@ -100,10 +123,9 @@ module Stead
       # The file goes on without what it has required, unless it is prepared for the error.
       def not_found(message)
         path, line = position
-        raise LoadError, message if within_control? || !path || self[path].text.include?('LoadError')
+        raise LoadError, message if @optional || within_control? || !path || self[path].text.include?('LoadError')
 
-        cause = Stead.mask("#{path}:#{line}: #{message}")
-        failures["(error in #{path}:#{line})"] ||= cause unless failures.values.any? { |known| known.end_with?(message) }
+        record("#{path}:#{line}: #{message}") unless failures.any? { |known| known.end_with?(message) }
         false
       end
     end
@@ -115,10 +137,8 @@ module Stead
       @text = Files.text(path)
       @first_lines = {}
       @blocks = {}
-      @compiled = compile(text)
+      @compiled = compile(with_escapes_kept(with_own_namespace(text)))
     end
-
-    def compile(source) = parse(with_escapes_kept(with_own_namespace(source)))
 
     def run(receiver, scope)
       prepare
@@ -184,7 +204,7 @@ module Stead
     end
 
     # mruby cannot parse `describe x.where { y.include? z } do`, unless the subject is in parentheses.
-    def parse(source)
+    def compile(source)
       Syntax.compile(source, path)
     rescue ProfileError
       Syntax.compile(source.__replace(/^( *describe) +([^\s(].*\}) +do\b/, false) { |found| "#{found[1]}(#{found[2]}) do" }, path)

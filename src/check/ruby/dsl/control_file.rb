@@ -17,7 +17,7 @@ module Stead
     end
 
     attr_reader :profile, :path, :control_class, :example_class
-    attr_accessor :title, :skip_message, :replaying
+    attr_accessor :title, :skip_message
 
     def initialize(profile, path)
       @profile = profile
@@ -43,7 +43,6 @@ module Stead
     # Two controls with one id are one control with the tests of both.
     def add_control(id, block)
       raise ProfileError, "the control '#{id}' needs a block" unless block
-      return if replaying
 
       @reached << id
       return unless Selection.current.id?(id)
@@ -60,51 +59,19 @@ module Stead
     private
 
     def run_code(context)
-      code = Code.load(path)
-      @source ? Stead.evaluate(code.compile(@source), context, @scope) : code.run(context, @scope)
+      Code.load(path).run(context, @scope)
       @scope.constants(false).each { |name| ControlFile.constants_of(profile).const_set(name, @scope.const_get(name)) }
     rescue StandardError, ScriptError => e
-      retry if recover(e)
-      self.replaying = false
-      unknown = [Inspec::Exceptions::ResourceFailed, Inspec::Exceptions::ResourceSkipped, Inputs::Missing].include?(e.class)
-      # Either nothing is left to run, or the file's only_if would hide the error. InSpec goes on with nil for an unknown value.
-      raise e if !unknown && ((profile.control_paths.size == 1 && @reached.empty?) || skip_message)
-
       abandon(e)
     end
 
-    # Returns whether the file can go on without the statement that has failed. Reading its variable then raises the cause.
-    def recover(error)
-      return false if skip_message || Stead.options['no-backend-cache'] || Code[path].text.match?(CHOOSES)
-
-      statement, @source = (@recovery ||= Recovery.new(Code[path])).drop(error)
-      name = statement && statement[Recovery::ASSIGNMENT, 1]
-      return false if !statement || (name&.match?(/\A[A-Z]/) && @scope.const_defined?(name))
-
-      cause = Code.record(error, path)
-      if name
-        @scope.define_method(name) do |*arguments|
-          arguments.empty? ? raise(ProfileError, "'#{name}' has no value: #{cause}") : inspec.__send__(name, *arguments)
-        end
-      end
-      self.replaying = true
-    end
-
-    # Ends this file alone: each control that it has not reached fails, and one more stands for those that the text does not
-    # name. The whole profile fails if that could go unseen, or if the file says which other controls run.
+    # Ends this file alone, and fails the controls that it has not reached. If it says which other controls run, none may.
     def abandon(error)
       text = Code[path].text
       raise error if text.match?(CHOOSES)
-      raise error unless Stead.options['tags'].empty? # The tags of the lost controls are not known.
 
-      ids = text.scan(CONTROL).map(&:last)
-      lost = ids - @reached
-      if lost.empty? || ids.size < text.scan(/^[ \t]*control[ (]+\S.*(?:do|\{)|^describe\b/).size
-        raise error if skip_message || !Stead.options['controls'].empty?
-
-        lost << "(rest of #{path})"
-      end
-      lost.each { |id| add_control(id, ControlFile.failing(Stead.explain(error))) }
+      cause = Code.record(Stead.explain(error, path))
+      (text.scan(CONTROL).map(&:last) - @reached).each { |id| add_control(id, ControlFile.failing(cause)) }
     end
   end
 
@@ -216,7 +183,8 @@ module Stead
       @__file.add_control(id, block) if block
       return if @__file.profile.controls[id]&.checks&.any?
 
-      @__file.add_control(id, ControlFile.failing("the profile #{@__dependency.name} has no control '#{id}'"))
+      cause = Code.record("#{@__file.position.join(':')}: the profile #{@__dependency.name} has no control '#{id}'")
+      @__file.add_control(id, ControlFile.failing(cause))
     end
 
     def __add(controls)

@@ -34,7 +34,7 @@ module Stead
       @files = []
       @backend = Backend.new(self)
       find_files(Profile.label(path))
-      @code_paths = (top_libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
+      @code_paths = (@libraries + @control_paths).reject { |file| Profile.goss?(file) }.each { |file| Code.load(file) }
       parse_goss if Profile.goss?(@path) && @code_paths.empty?
       @inputs = Inputs.new(settings)
       @dependencies = {}
@@ -93,7 +93,6 @@ module Stead
 
       load_libraries
       as_current { @control_paths.each { |file| (@files << ControlFile.new(self, file)).last.run } }
-      add_failures unless @parent
     rescue Exception => e
       # This stays even if the profile that includes this one has a `rescue`.
       @status = 'failed'
@@ -102,10 +101,13 @@ module Stead
     end
 
     def load_libraries
-      return unless Stead.platform.supports?(metadata.supports)
+      return if @libraries_loaded || !Stead.platform.supports?(metadata.supports)
 
+      @libraries_loaded = true
       @dependencies.each_value(&:load_libraries)
-      as_current { top_libraries.each { |file| Code.require_file(file) } }
+      left_out = {}
+      as_current { @libraries.each { |file| optional?(file) ? left_out[file] = Code.load_optional(file) : Code.load_library(file) } }
+      left_out.each { |file, cause| leave_out(cause) unless Code.required?(file) }
     end
 
     # Returns the controls that run when this profile does.
@@ -115,11 +117,12 @@ module Stead
 
     # Returns the profile's part of the json report. `reports` maps its controls to theirs.
     def report(reports)
+      failures = @parent ? [] : Code.failures
       Metadata::TEXTS.to_h { |key| [key, metadata[key]] }.merge(
         'sha256' => digest, 'supports' => metadata.supports, 'attributes' => inputs.report, 'parent_profile' => @parent&.name,
         'depends' => metadata.depends.empty? ? nil : metadata.depends.map { |entry| dependency_report(entry) },
-        'groups' => groups(reports.keys), 'controls' => reports.values, 'status' => status || 'loaded',
-        'status_message' => @status_message.to_s
+        'groups' => groups(reports.keys), 'controls' => reports.values, 'status' => failures.empty? ? status || 'loaded' : 'failed',
+        'status_message' => (failures | [*@status_message]).join("\n")
       ).compact
     end
 
@@ -131,15 +134,14 @@ module Stead
 
     private
 
-    # Those in subdirectories are loaded only by `require`.
-    def top_libraries() = @libraries.select { |file| File.dirname(file) == Files.join(@directory, 'libraries') }
+    def optional?(library) = File.dirname(library) != Files.join(@directory, 'libraries')
+    def leave_out(cause) = Main.complain("warning: a library in a subdirectory is left out: #{cause}")
 
-    # These controls have a file of their own, so that no only_if hides them.
-    def add_failures
-      Code.failures.each do |id, cause|
-        file = ControlFile.new(self, path)
-        (controls[id] = Control.new(id, file, file.position)).evaluate(file, ControlFile.failing(cause))
-      end
+    def usable?(library)
+      !optional?(library) || Code.load(library)
+    rescue ProfileError, FileError => e
+      leave_out(e.message)
+      false
     end
 
     def find_files(label)
@@ -154,6 +156,7 @@ module Stead
       @metadata = Metadata.new(Files.file?(yml) ? yml : nil, label)
       @libraries = Files.ruby_files(libraries)
       @control_paths = Files.ruby_files(metadata.path || Files.directory?(controls) ? controls : root) - @libraries
+      @libraries.select! { |file| usable?(file) }
     end
 
     def find_single_file(label)

@@ -127,6 +127,8 @@ module Stead
     @custom = {}
 
     class << self
+      attr_accessor :custom
+
       # A profile's own resource takes the place of a built-in one with the same name.
       def register(name, resource_class)
         (Units.loading ? @built_in : @custom)[name] = resource_class
@@ -146,10 +148,6 @@ module Stead
 
       def names
         Units.resource_names | @built_in.keys | @custom.keys
-      end
-
-      def forget_custom
-        @custom.clear
       end
 
       # Raises what a skipped or failed resource stands for. Any other value passes.

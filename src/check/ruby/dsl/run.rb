@@ -10,12 +10,12 @@ module Stead
     def document(target)
       started = Time.now
       reports = @profiles.flat_map do |profile|
-        Resources.forget_custom # One profile's resources do not replace those of the next.
+        Resources.custom.clear # One profile's resources do not replace those of the next.
         Code.forget_required
         run(profile)
       end
       @progress.clear
-      ensure_all_used if @profiles.all? { |profile| profile.status == 'loaded' }
+      ensure_all_used if reports.all? { |report| report['parent_profile'] || report['status'] == 'loaded' }
       { 'platform' => platform(target), 'profiles' => reports, 'statistics' => { 'duration' => (Time.now - started).round(6) },
         'version' => VERSION }
     ensure

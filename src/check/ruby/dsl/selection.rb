@@ -22,7 +22,7 @@ module Stead
     end
 
     def tags?(control)
-      @tags.empty? || Code.failures.key?(control.id) || matches?('tags', @tags, control.tags.to_a.flatten.compact.map(&:to_s))
+      @tags.empty? || matches?('tags', @tags, control.tags.to_a.flatten.compact.map(&:to_s))
     end
 
     def ensure_all_matched

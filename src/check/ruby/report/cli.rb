@@ -79,10 +79,10 @@ module Stead
       untested = profile['controls'].filter_map { |control| control['id'] if control['results'].empty? }
       add("     Controls without tests here: #{untested.join(', ')}", 'skipped') unless untested.empty?
       add("     Unproven: #{profile['unproven']}", 'unproven') if profile['unproven'] && !Stead.options['strict']
-      return unless named.empty? && anonymous.empty?
+      return unless (named.empty? && anonymous.empty?) || profile['status'] == 'failed'
 
       message = profile['status_message']
-      message.empty? ? add('     No tests executed.') : add("     #{message}", profile['status'])
+      message.empty? ? add('     No tests executed.') : message.split("\n").each { |line| add("     #{line}", profile['status']) }
     end
 
     def add_header(profile, outcome)

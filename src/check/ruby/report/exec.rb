@@ -47,8 +47,8 @@ module Stead
 
     def report(outcomes)
       outcomes.select { |outcome| outcome.exit_code == Outcome::NOT_LOADED }.each do |outcome|
-        messages = outcome.profiles.filter_map { |profile| profile['status_message'] if profile['status'] == 'failed' }
-        messages.uniq.each { |message| Main.complain(outcomes.size > 1 ? "#{outcome.target}: #{message}" : message) }
+        messages = outcome.profiles.filter_map { |profile| profile['status_message'].split("\n") if profile['status'] == 'failed' }
+        messages.flatten.uniq.each { |message| Main.complain(outcomes.size > 1 ? "#{outcome.target}: #{message}" : message) }
       end
       mention_unproven(outcomes) if @reporters.empty? && !@options['strict']
       written = @reporters.map { |reporter, path| write(reporter, path, outcomes) }

@@ -18,12 +18,12 @@ module Stead
 
     # Returns pairs of a class name and a result.
     def cases(profile)
-      return [error_case(profile['name'], profile['status_message'])] if profile['status'] == 'failed'
       if profile['status'] == 'skipped' && profile['controls'].empty?
         return [[profile['name'], { 'status' => 'skipped', 'code_desc' => profile['status_message'] }]]
       end
 
-      profile['controls'].flat_map do |control|
+      errors = profile['status'] == 'failed' ? [error_case(profile['name'], profile['status_message'])] : []
+      errors + profile['controls'].flat_map do |control|
         name = "#{profile['name']}.#{control['title'] ? control['id'] : 'Anonymous'}"
         control['results'].map { |result| [name, result] }
       end
