@@ -85,4 +85,7 @@ def test_erb_in_inspec_yml_runs_only_from_a_directory(check):
     check.write("p/controls/a.rb", PASSES)
     assert check.report("p", env={"NAME": "given"})["profiles"][0]["name"] == "given"
     assert "p/inspec.yml: " in check.run("exec", "p").stderr
+    for command in "check", "vendor":
+        done = check.run(command, "p", env={"NAME": "given"})
+        assert done.returncode == 1 and "ERB is code" in done.stdout + done.stderr
     assert "ERB is not supported" in check.run("exec", shutil.make_archive(check.directory / "p", "tar", check.directory / "p")).stderr

@@ -3,6 +3,7 @@ import http.server
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import subprocess
 import threading
@@ -34,7 +35,7 @@ CASES = [
     ("auditctl", r"printf 'enabled 2\npid 0\n'", "[linux_audit_system.enabled?, linux_audit_system.running?]", "[true, false]"),
     ("Rscript", '[ $3 != a ] || echo 1.2', "[cran('a').version, cran('b').installed?]", "['1.2', false]"),
     ("opa", """echo '{"result": [{"expressions": [{"value": true}]}]}'""",
-     "opa_cli(policy: 'p', data: 'd', query: 'q').tap { |r| Stead::Resources.ensure_usable(r) }.allow", "true"),
+     "opa_cli(policy: 'p', data: 'd', query: 'q').allow", "true"),
     ("podman", """echo '{"ID": "1", "Names": "web", "Status": "Up"}'""",
      "[podman.containers.ids, podman_container('web').running?, podman_container('db').exist?]", "[['1'], true, false]"),
     ("podman", """[ $4 = a ] && echo '[{"MountCount": 2}]'""", "[podman_pod('b').exist?, podman_volume('a').mount_count]", "[false, 2]"),
@@ -130,6 +131,39 @@ def test_http_clients(check):
         check.write("image/etc/os-release", "ID=debian")
         assert "needs a local target" in evaluate(check, f"Net::HTTP.get(URI({url}))", "''", "-t", "dir://image")
         server.shutdown()
+
+
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no ssh-keygen")
+def test_a_key_is_read_itself_with_its_passphrase(check):
+    for flags in "-t ed25519 -N '' -f plain", "-t ecdsa -b 384 -m PEM -N sesame -f pem":
+        subprocess.run(["ssh-keygen", "-q", *shlex.split(flags)], cwd=check.directory, check=True)
+    (check.directory / "pem.pub").rename(check.directory / "plain.pub")
+    assert evaluate(check, "[ssh_key('./plain').type, ssh_key('./pem', 'sesame').key_length]", "['ssh-ed25519', 384]") == "passed"
+    assert "incorrect passphrase" in evaluate(check, "ssh_key('./pem', 'wrong').key_length", "384")
+
+
+def test_another_service_manager_is_refused(check):
+    assert evaluate(check, "systemd_service('a', '/bin/systemctl').name", "'a'") == "passed"
+    assert "own service manager" in evaluate(check, "systemd_service('a', 'systemctl --user').installed?", "false")
+
+
+def test_an_undefined_decision_is_unproven(check):
+    check.write("bin/opa", "#!/bin/sh\necho {}").chmod(0o755)
+    assert "undefined" in evaluate(check, "opa_cli(policy: 'p', data: 'd', query: 'q').allow", "nil", "--strict")
+
+
+@pytest.mark.parametrize("ending", ["kill -KILL $PPID", "kill -INT 0", "kill -TERM 0"])
+def test_temporary_files_end_with_a_killed_run(check, ending):
+    (check.directory / "tmp").mkdir()
+    check.write("a.rb", f"Tempfile.new; Tempfile.create('kept'); Open3.capture3({{ 'WORD' => 'sesame' }}, '{ending}')")
+    subprocess.run([check.program, "exec", "a.rb"], cwd=check.directory, env={**os.environ, "TMPDIR": "tmp"},
+                   capture_output=True, start_new_session=True, check=False)
+    assert [path.name[:4] for path in (check.directory / "tmp").iterdir()] == ["kept"]
+
+
+def test_timeout_lengthens_no_limit(check):
+    assert evaluate(check, "Timeout.timeout(1e6) { command('true').exit_status }", "0") == "passed"
+    assert "timed out" in evaluate(check, "Timeout.timeout(99) { command('sleep 9', timeout: 0.05).stdout }", "''")
 
 
 def test_timeout_ends_a_command(check):

@@ -29,21 +29,25 @@ module SecureRandom
 end
 
 class Tempfile < File
-  MADE = [] # Those that are left are removed when the run ends.
+  # A target's process may be killed at any time. This one outlives it, and removes the files once its input has ended.
+  # Its empty line says that it is ready.
+  CLEANER = "trap '' HUP INT QUIT TERM; echo; sort -z | xargs -0 rm -f --".freeze
 
-  def self.create(*arguments)
-    file = new(*arguments)
-    block_given? ? yield(file) : MADE.pop
+  def self.remove_at_exit(path) = (@cleaner ||= IO.popen(CLEANER, 'r+').tap { |pipe| pipe.sysread(1) }).syswrite("#{File.expand_path(path)}\0")
+
+  def self.create(name = '', directory = nil)
+    file = new(name, directory, keep: !block_given?)
+    block_given? ? yield(file) : file
   ensure
     file&.close! if block_given?
   end
 
-  def initialize(name = '', directory = nil)
+  def initialize(name = '', directory = nil, keep: false)
     prefix, suffix = name
     path = "#{directory || Dir.tmpdir}/#{prefix}#{SecureRandom.hex(8)}#{suffix}"
     super(IO.sysopen(path, File::RDWR | File::CREAT | File::EXCL, 0o600), 'r+')
     @path = path
-    MADE << self
+    Tempfile.remove_at_exit(path) unless keep
   end
 
   def close(remove = false)
@@ -51,7 +55,7 @@ class Tempfile < File
     unlink if remove
   end
 
-  def unlink() = MADE.delete(self) && File.exist?(path) && File.unlink(path)
+  def unlink() = File.exist?(path) && File.unlink(path)
   alias delete unlink
   def close!() = close(true)
   def binmode() = self

@@ -27,12 +27,14 @@ module Timeout
   end
 
   module Limits
+    RUN_MS = 600_000 # This is the runner's default. A request to connect always has its own limit.
+
     def sleep(seconds) = super([seconds, *Timeout.seconds_left&.+(0.001)].min).tap { Timeout.seconds_left }
 
     def __request(request, body)
       left = Timeout.seconds_left or return super(request, body)
       members = JSON.parse(request)
-      members['timeout_ms'] = [*members['timeout_ms'], (left * 1000).ceil + 1].min if %w[run connect].include?(members['op'])
+      members['timeout_ms'] = [members['timeout_ms'] || RUN_MS, (left * 1000).ceil + 1].min if %w[run connect].include?(members['op'])
       super(JSON.generate(members), body).tap { Timeout.seconds_left }
     end
   end

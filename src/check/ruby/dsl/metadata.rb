@@ -4,6 +4,8 @@ module Stead
     TEXTS = %w[name version title maintainer summary license copyright copyright_email].freeze
     SOURCES = %w[path url git supermarket compliance].freeze
 
+    singleton_class.attr_accessor :runs_erb
+
     attr_reader :path, :supports, :inputs, :depends
 
     # Without a file, the profile is named after what the user gave.
@@ -38,6 +40,7 @@ module Stead
       text = Files.text(path)
       return text unless text.match?(/^[^#\n]*<%/)
       raise ProfileError, "#{path}: ERB is not supported in an archive or a fetched profile" unless Files.on_disk?(path)
+      raise ProfileError, "#{path}: ERB is code, which only 'stead check exec' runs" unless Metadata.runs_erb
 
       begin
         ERB.new(text, trim_mode: '-').tap { |template| template.filename = path }.result

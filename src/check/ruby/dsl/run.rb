@@ -18,8 +18,6 @@ module Stead
       ensure_all_used if reports.all? { |report| report['parent_profile'] || report['status'] == 'loaded' }
       { 'platform' => platform(target), 'profiles' => reports, 'statistics' => { 'duration' => (Time.now - started).round(6) },
         'version' => VERSION }
-    ensure
-      Tempfile::MADE.dup.each(&:unlink) if Object.const_defined?(:Tempfile)
     end
 
     private

@@ -21,6 +21,7 @@ module Stead
       @reporters = reporters.map { |name, path| [reporter(name, path), path] }
       Selection.current = Selection.new(@options)
       @settings = Inputs.from_command_line(@options)
+      Metadata.runs_erb = true
       @profiles = @paths.map { |path| Profile.new(path, @settings) }
       @profiles.each { |profile| validate(profile) }
       @profiles.each { |profile| profile.lock&.create(profile.records) } unless @options['no-create-lockfile']

@@ -1,6 +1,16 @@
 # The decisions of Open Policy Agent.
 module Inspec::Resources
-  class OpaCli < JsonConfig
+  class OpaDecision < JsonConfig
+    def to_s() = 'OPA'
+
+    # OPA responds to a misspelt rule as to one that does not apply.
+    def decision(keys)
+      Stead::Resources.ensure_usable(self)
+      value(keys).tap { |found| Stead.missing("OPA's decision is undefined") if found.nil? }
+    end
+  end
+
+  class OpaCli < OpaDecision
     name 'opa_cli'
 
     def initialize(options)
@@ -9,11 +19,10 @@ module Inspec::Resources
                                                 '-d', given.fetch(:policy), given.fetch(:query)]) })
     end
 
-    def allow() = value(['result', 0, 'expressions', 0, 'value'])
-    def to_s() = 'OPA'
+    def allow() = decision(['result', 0, 'expressions', 0, 'value'])
   end
 
-  class OpaApi < JsonConfig
+  class OpaApi < OpaDecision
     name 'opa_api'
 
     def initialize(options)
@@ -23,7 +32,6 @@ module Inspec::Resources
       super({ content: http.status == 200 ? http.body : Stead::Target.unknown("OPA responded with status #{http.status}") })
     end
 
-    def allow() = value('result')
-    def to_s() = 'OPA'
+    def allow() = decision('result')
   end
 end

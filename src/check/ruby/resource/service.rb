@@ -3,6 +3,7 @@ module Inspec::Resources
   class Service < Inspec.resource(1)
     name 'service'
 
+    MANAGERS = %r{\A((/usr)?/s?bin/)?(systemctl|service)\z}.freeze
     SUPERVISED = %w[/etc/service /var/service /run/service].freeze # runit, s6 and daemontools run what is in these.
 
     # It says for each runlevel whether the service starts in it.
@@ -11,7 +12,9 @@ module Inspec::Resources
       def disabled?() = values.none?
     end
 
-    def initialize(service_name, _control_program = nil)
+    def initialize(service_name, program = nil)
+      raise ArgumentError, "only the target's own service manager can be asked, not '#{program}'" if program && !MANAGERS.match?(program)
+
       @name = service_name.to_s
     end
 

@@ -4,7 +4,8 @@ module Inspec::Resources
   class SshKey < FileResource
     name 'ssh_key'
 
-    def initialize(path, _passphrase = nil)
+    def initialize(path, passphrase = nil)
+      @passphrase = passphrase
       self.__arguments = [path] # Reports show these.
       super(path.include?('/') ? path.sub(/\A~(?=\W)/) { OsEnv.new('HOME').content } : "#{OsEnv.new('HOME').content}/.ssh/#{path}")
       skip_resource("Can't find file: #{path}") unless exist?
@@ -19,6 +20,13 @@ module Inspec::Resources
     private
 
     def algorithm() = summary[/\((\S+)\)$/, 1].downcase
-    def summary() = Stead::Target.output_of(['ssh-keygen', '-l', '-f', path])
+
+    # Given a path, ssh-keygen would describe PATH.pub instead. Without a terminal, it reads a passphrase from its standard input.
+    def summary
+      return Stead::Target.output_of(['sh', '-c', 'ssh-keygen -l -f /dev/stdin <"$0"', path]) unless @passphrase && private?
+
+      members = { body: "#{@passphrase}\n", env: { 'SSH_ASKPASS_REQUIRE' => 'never' } }
+      Stead::Target.output_of(%w[ssh-keygen -l -f -], body: Stead::Target.output_of(%W[setsid -w ssh-keygen -y -f #{path}], members))
+    end
   end
 end
