@@ -86,10 +86,12 @@ def test_removals_enter_no_mount(apply, root, kind, parameters):
     assert kept.exists() and not old.exists()
 
 
-def test_a_failed_profile_is_recorded_for_its_own_target(apply, root):
+@pytest.mark.parametrize("profile", ["describe(file('/slow')) { it { should_not exist } }",
+                                     "describe(1) { it { should eq 1 } }\nraise 'no' if file('/slow').exist?"])
+def test_a_failed_profile_is_recorded_for_its_own_target(apply, root, profile):
     shutil.copytree(root, apply.dir / "quick")
     apply.write("root/slow", "")
-    apply.write("test.rb", "describe(file('/slow')) { it { should_not exist } }")
+    apply.write("test.rb", profile)
     output = apply(resource("Exec[/bin/sh -c 'test ! -e /slow || sleep 0.3']"), flags="-t dir://root -t dir://quick --profile=test.rb", status=6)
     assert "has failed on root" in output and "has failed on quick" not in output
 

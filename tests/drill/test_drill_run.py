@@ -257,8 +257,9 @@ def test_a_profile_is_the_steady_state(drill):
     drill.run(checked, status=1)
     assert [drill.journal["steady_states"][when]["probes"][0]["output"] for when in ("before", "after")] == [
         {"status": 0, "passed": 1, "skipped": 0, "failed": []}, {"status": 100, "passed": 0, "skipped": 0, "failed": ["intact"]}]
-    drill.write("describe (", "profile.rb")
-    assert "gave no report" in drill.run(checked, status=1)
+    for broken in "describe (", "describe(1) { it { should eq 1 } }\nraise 'no'":
+        drill.write(broken, "profile.rb")
+        assert "gave no report" in drill.run(checked, status=1)
 
 
 @pytest.mark.slow
