@@ -85,7 +85,7 @@ static bool is_success(struct arena *a, const struct activity *act, const struct
     if (act->tolerance)
         return tolerance_met(a, act->tolerance, output, why);
     (void)err_say(why, ERR_CONFIG,
-                  "its status is %lld; if that is expected, give the action 'tolerance: %lld'",
+                  "its status is %lld; if that is expected, give it 'tolerance: %lld'",
                   (long long)status, (long long)status);
     return act->provider == PROVIDER_HTTP ? status < 300 || status == 303 : status == 0;
 }
@@ -114,11 +114,16 @@ static void run_activity(struct drill *d, const struct activity *act, const char
     record = begin_record(d, &kept, act);
     entry = journal_add(&d->journal, where, record);
     r = perform(d, &a, act, &kept, record, &output, &e);
-    if (r < 0 || (act->is_action && !is_success(&a, act, output, &e))) {
+    const bool failed = r < 0 || !is_success(&a, act, output, &e);
+    if (failed && act->is_action) {
+        d->action_failed = true;
+    } else if (failed && act->must_succeed) {
+        d->probe_failed = true;
+        json_set_cstr(record, "tolerance_met", json_bool(&kept, false));
+    }
+    if (r < 0 || (failed && act->must_succeed)) {
         drill_say(d, "  '%s' has failed: %s", act->name, e.msg);
-        if (act->is_action)
-            d->action_failed = true;
-    } else if (!act->is_action && !is_success(&a, act, output, &e)) {
+    } else if (failed) {
         drill_say(d, "  warning: '%s' has ended with the status %lld", act->name,
                   (long long)json_get_i64(output, "status", 0));
     }

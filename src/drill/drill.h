@@ -34,7 +34,7 @@ struct drill {
     struct fault *faults; /* Those that are still to be undone. */
     struct fault *ended;  /* Those whose undo has been tried. */
     bool undo_failed, units_down, deviated, step_failed;
-    atomic_bool action_failed, no_effect;
+    atomic_bool action_failed, probe_failed, no_effect;
 };
 
 /* Prints a line with the time to the standard error, without secrets and control characters. */

@@ -113,6 +113,7 @@ static const struct outcome *outcome_of(const struct drill *d, bool healthy, boo
         [FOUND_FAILED] = d->status == DRILL_FAILED,
         [FOUND_STEP_FAILED] = d->step_failed,
         [FOUND_ACTION_FAILED] = d->action_failed,
+        [FOUND_PROBE_FAILED] = d->probe_failed,
         [FOUND_NOT_RECOVERED] = !recovered,
         [FOUND_UNITS_DOWN] = d->units_down,
         [FOUND_DRY_RUN] = d->conf->dry != DRY_NONE,

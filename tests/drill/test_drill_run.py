@@ -41,8 +41,29 @@ def test_a_drill_whose_action_fails_has_not_passed(drill, url):
         drill.run(experiment(action, shell("next", "true")), "--metrics=m.prom", status=1)
         assert (drill.journal["status"], drill.journal["stead"]["outcome"]) == ("completed", "action-failed")
         assert [run["status"] for run in drill.journal["run"]] == ["succeeded"] * 2 and 'passed{drill="a trial"} 0' in drill.read("m.prom")
-    assert "give the action 'tolerance: 3'" in drill.run(experiment(rollbacks=[fails]), status=1)
+    assert "give it 'tolerance: 3'" in drill.run(experiment(rollbacks=[fails]), status=1)
     drill.run(experiment(fails | {"tolerance": 3}, {"ref": "act"}, shell("look", "false", "probe"), shell("odd", "true", tolerance=True)))
+
+
+@pytest.mark.parametrize("one, outcome", [
+    (probe("exit 3", name="look"), "probe-failed"),
+    (probe("exit 3", 3, "look"), "passed"),
+    (probe("exit 3", name="look") | {"background": True}, "probe-failed"),
+    (probe("echo no", {"type": "regex", "target": "stdout", "pattern": "yes"}, "look"), "probe-failed"),
+    (step("process", path="sleep", arguments=[9], timeout=0.05) | {"type": "probe", "tolerance": 0}, "probe-failed"),
+    (probe("false", True, "invalid"), "probe-failed"),
+    (probe("true", True, "invalid"), "passed"),
+    ({"ref": "it holds"}, "passed"),
+    ({"ref": "it holds", "tolerance": 1}, "passed"),
+    ({"ref": "it holds", "tolerance": 0}, "probe-failed"),
+    ({"ref": "first"}, "probe-failed")])
+@pytest.mark.parametrize("place", ["method", "rollbacks"])
+def test_a_probe_outside_the_hypothesis_has_to_meet_its_own_tolerance(drill, place, one, outcome):
+    content = experiment(probe("test ! -e broken", name="first"), probes=[probe("test ! -e broken")], rollbacks=[])
+    content[place] += [shell("break", "touch broken"), one, shell("mend", "rm broken")]
+    drill.run(content, "--postmortem=draft.md", status=int(outcome != "passed"))
+    assert (drill.journal["status"], drill.journal["stead"]["outcome"]) == ("completed", outcome) and not drill.has("broken")
+    assert any(text in drill.read("draft.md") for text in ("(**not met** after", "(failed after")) == (outcome != "passed")
 
 
 def test_the_steady_state_has_to_be_met_after_the_rollbacks(drill):
@@ -181,8 +202,11 @@ def test_without_a_round_after_the_method_the_last_one_during_it_decides(drill):
 
 
 def test_what_would_have_no_effect_gets_a_warning(drill):
-    said = drill.call("validate", "--var-file", drill.write({"secrets": {"typo": {}}}, "v.json"), drill.write(experiment(probe("false"))))
-    assert "a tolerance has an effect only in the hypothesis" in said and "'typo' has no effect, because 'secrets' lacks it" in said
+    counted = probe("true", {"type": "jsonpath", "path": "$.status", "expect": 0, "count": 2}) | {"background": True, "timeout": 1}
+    content = experiment(step("undo") | {"tolerance": 0}, {"ref": "it holds", "type": "action"}, {"ref": "it holds", "type": "probe"}, probes=[counted])
+    said = drill.call("validate", "--var-file", drill.write({"secrets": {"typo": {}}}, "v.json"), drill.write(content))
+    assert all(said.count(f"'{key}' has no effect") == 1 for key in ("tolerance", "type", "count", "background", "timeout"))
+    assert "line 0" not in said and "'typo' has no effect, because 'secrets' lacks it" in said
 
 
 @pytest.mark.parametrize("text, reason", [

@@ -98,35 +98,62 @@ static int load_source(struct arena *a, const struct experiment *x, const struct
                              "an activity is a probe or an action");
     act->name = document_text(a, json_get(act->source, "name"));
     act->background = json_get_bool(item, "background", false);
-    if (!ref && document_get(item, "timeout"))
-        json_add(x->warnings, json_fmt(a, "line %u: a timeout has an effect only in the provider",
-                                       json_get(item, "timeout")->line));
     return 0;
 }
 
-/* Chaos Toolkit ignores a tolerance outside the hypothesis, so one that is of no use is no error.
- */
-static void load_action_tolerance(struct arena *a, const struct experiment *x,
-                                  const struct json *item, struct activity *act)
+/* Chaos Toolkit accepts and ignores these members, so they are no error. member may be NULL. */
+static void warn_of_ignored(struct arena *a, const struct experiment *x, const struct json *member,
+                            const char *where)
 {
-    const struct json *own = document_get(item, "tolerance");
-    const struct json *tolerance =
-        variables_substitute(a, &x->variables, own ?: document_get(act->source, "tolerance"));
-    const bool has_status = act->provider == PROVIDER_PROCESS || act->provider == PROVIDER_HTTP ||
-                            act->provider == PROVIDER_PROFILE;
+    if (member)
+        json_add(x->warnings, json_fmt(a, "line %u: '%.*s' has no effect %s", member->line,
+                                       (int)member->key.n, (const char *)member->key.p, where));
+}
+
+static void warn_of_members(struct arena *a, const struct experiment *x, const struct json *item,
+                            enum place place, const struct activity *act)
+{
+    const struct json *tolerance = document_get(item, "tolerance");
+
+    warn_of_ignored(a, x, document_get(item, "timeout"), "outside the provider");
+    if (place == IN_HYPOTHESIS && act->background)
+        warn_of_ignored(a, x, json_get(item, "background"), "in the hypothesis");
+    if (!slice_eq(json_get_str(item, "type"), json_get_str(act->source, "type")))
+        warn_of_ignored(a, x, document_get(item, "type"), "beside 'ref'");
+    if (!*settings_outputs(act->provider))
+        warn_of_ignored(a, x, tolerance, "with this provider");
+    if (json_get(tolerance, "expect"))
+        warn_of_ignored(a, x, document_get(tolerance, "count"), "beside 'expect'");
+}
+
+static bool is_in_hypothesis(const struct experiment *x, const struct json *source)
+{
+    json_each (item, json_get(json_get(x->source, "steady-state-hypothesis"), "probes"))
+        if (item == source)
+            return true;
+    return false;
+}
+
+/* A reference to a probe of the hypothesis does not inherit its tolerance, because it may be there
+ * to watch the outage. Chaos Toolkit ignores a tolerance outside the hypothesis, so an invalid one
+ * is no error. */
+static void load_step_tolerance(struct arena *a, const struct experiment *x,
+                                const struct json *item, struct activity *act)
+{
+    const struct json *tolerance = document_get(item, "tolerance");
     struct err e = {0};
 
-    if (tolerance && act->is_action && has_status) {
-        if (tolerance_check(a, tolerance, settings_outputs(act->provider), &e) == 0)
-            act->tolerance = tolerance;
-        else
-            json_add(x->warnings, json_fmt(a, "%s", e.msg));
-    } else if (own) {
-        json_add(x->warnings, json_fmt(a,
-                                       "line %u: a tolerance has an effect only in the hypothesis, "
-                                       "and on an action that has a status",
-                                       own->line));
-    }
+    if (!tolerance && (act->is_action || !is_in_hypothesis(x, act->source)))
+        tolerance = document_get(act->source, "tolerance");
+    tolerance = variables_substitute(a, &x->variables, tolerance);
+    act->must_succeed = act->is_action;
+    if (!tolerance || !*settings_outputs(act->provider))
+        return;
+    act->must_succeed = true;
+    if (tolerance_check(a, tolerance, settings_outputs(act->provider), &e) == 0)
+        act->tolerance = tolerance;
+    else
+        json_add(x->warnings, json_fmt(a, "%s (only the status is judged)", e.msg));
 }
 
 static int load_activity(struct arena *a, const struct experiment *x, const struct json *item,
@@ -142,10 +169,13 @@ static int load_activity(struct arena *a, const struct experiment *x, const stru
     r = r ?: document_duration(pauses, "before", &act->before_ns, e);
     r = r ?: document_duration(pauses, "after", &act->after_ns, e);
     r = r ?: settings_load(a, x, item, place, act, e);
-    if (r == 0 && place != IN_HYPOTHESIS)
-        load_action_tolerance(a, x, item, act);
-    if (r < 0 || place != IN_HYPOTHESIS)
+    if (r < 0)
         return r;
+    warn_of_members(a, x, item, place, act);
+    if (place != IN_HYPOTHESIS) {
+        load_step_tolerance(a, x, item, act);
+        return 0;
+    }
     act->tolerance = variables_substitute(a, &x->variables, document_get(item, "tolerance"));
     if (!act->tolerance)
         return document_fail(e, item, "a probe of the hypothesis needs 'tolerance'");

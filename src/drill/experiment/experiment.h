@@ -40,7 +40,8 @@ struct activity {
     const char *name;
     bool is_action, background;
     uint64_t before_ns, after_ns; /* The pauses. */
-    const struct json *tolerance; /* Set in the hypothesis, and optional for an action. */
+    const struct json *tolerance; /* Set in the hypothesis, and optional elsewhere. */
+    bool must_succeed;            /* Outside the hypothesis: its failure fails the drill. */
 
     enum provider provider;
     const struct json *settings; /* The member "provider", with its variables substituted. */

@@ -13,6 +13,7 @@ static const struct outcome outcomes[] = {
     [FOUND_FAILED]        = {"failed",        EXIT_NOT_PASSED,  false, "The drill has failed."},
     [FOUND_STEP_FAILED]   = {"step-failed",   EXIT_NOT_PASSED,  false, "A step of the checklist could not be done."},
     [FOUND_ACTION_FAILED] = {"action-failed", EXIT_NOT_PASSED,  false, "An action has failed, so the drill has not passed."},
+    [FOUND_PROBE_FAILED]  = {"probe-failed",  EXIT_NOT_PASSED,  false, "A probe of the method or the rollbacks has not met its tolerance."},
     [FOUND_NOT_RECOVERED] = {"not-recovered", EXIT_NOT_PASSED,  false, "The steady state was not met after the undo and the rollbacks."},
     [FOUND_UNITS_DOWN]    = {"units-down",    EXIT_NOT_PASSED,  false, "Not all units that ran before a fault were found running after it."},
     [FOUND_DRY_RUN]       = {"dry-run",       EXIT_PASSED,      false, "The dry run has ended. Only a real run gives a verdict."},

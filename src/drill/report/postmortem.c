@@ -169,9 +169,10 @@ static void show_output(struct draft *d, const struct json *record)
 static void add_activities(struct draft *d, const char *list, const char *word)
 {
     json_each (record, json_get(d->journal, list)) {
-        const char *end = !json_get(record, "status")       ? "has not ended"
-                          : has(record, "status", "failed") ? "failed"
-                                                            : "ended";
+        const char *end = !json_get(record, "status")                     ? "has not ended"
+                          : has(record, "status", "failed")               ? "failed"
+                          : !json_get_bool(record, "tolerance_met", true) ? "**not met**"
+                                                                          : "ended";
 
         add_event(d, timing_read(record, "start"),
                   json_get(record, "status")
