@@ -21,6 +21,13 @@ struct target_flags {
 };
 
 /* The rows for a struct C whose member `target` is a struct target_flags. */
+#define SUDO_FLAG_ROWS(C)                                                                          \
+    OPT_BOOL("sudo", C, target.sudo, .help = "Work as root, through sudo"),                        \
+        OPT_STR("sudo-password", C, target.sudo_password, .bare = "", .arg = "PASSWORD",           \
+                .help = "Like --sudo, with this password; without a value, it is asked for"),      \
+        OPT_STR("sudo-password-file", C, target.sudo_password_file, .arg = "FILE",                 \
+                .help =                                                                            \
+                    "Like --sudo, with the password in this file instead of $STEAD_SUDO_PASSWORD")
 #define TARGET_FLAG_ROWS(C)                                                                        \
     OPT_LIST("target", C, target.targets, .letter = 't', .whole = true, .arg = "URI",              \
              .help = "A target: local:// (the default), ssh://[USER@]HOST[:PORT], docker://ID, "   \
@@ -33,13 +40,7 @@ struct target_flags {
                      .help = "Give up on a target after this long; 0 for never"),                  \
         OPT_U64("connection-timeout", C, target.connect_timeout_s, .def = "30", .min = 1,          \
                 .max = 86400, .unit = "seconds", .help = "Time limit for reaching a target"),      \
-        OPT_BOOL("sudo", C, target.sudo, .help = "Work as root, through sudo"),                    \
-        OPT_STR("sudo-password", C, target.sudo_password, .bare = "", .arg = "PASSWORD",           \
-                .help = "Like --sudo, with this password; without a value, it is asked for"),      \
-        OPT_STR(                                                                                   \
-            "sudo-password-file", C, target.sudo_password_file, .arg = "FILE",                     \
-            .help =                                                                                \
-                "Like --sudo, with the password in this file instead of $STEAD_SUDO_PASSWORD"),    \
+        SUDO_FLAG_ROWS(C),                                                                         \
         OPT_STR("user", C, target.user, .arg = "NAME", .help = "The user that ssh logs in as"),    \
         OPT_U64("port", C, target.port, .letter = 'p', .max = 65535,                               \
                 .help = "The port that ssh connects to"),                                          \

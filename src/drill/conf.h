@@ -7,6 +7,7 @@
 #include "base/opt.h"
 #include "drill/experiment/machines.h"
 #include "drill/report/outcome.h"
+#include "runner/flags.h"
 
 enum dry { DRY_NONE, DRY_PROBES, DRY_ACTIONS, DRY_ACTIVITIES, DRY_PAUSE };
 extern const char *const dry_names[];
@@ -15,7 +16,8 @@ struct conf {
     char *journal_path, *postmortem, *metrics, *tick, *frequency, *recovery, *roster;
     char **vars, **var_files, **ssh_options, **endpoints;
     int dry, hypothesis_strategy, rollback_strategy;
-    bool fail_fast, no_lock, sudo, unlock;
+    bool fail_fast, no_lock, unlock;
+    struct target_flags target;         /* Only the members for sudo are set. */
     uint64_t frequency_ns, recovery_ns; /* Parsed from `frequency` and `recovery`. */
 };
 

@@ -20,7 +20,7 @@
 #define MACHINE_FLAGS \
     ROSTER_FLAG, \
     OPT_LIST("ssh-option", struct conf, ssh_options, .whole = true, .arg = "ARGUMENT", .help = "One more argument for ssh, such as -lroot; a profile takes its own"), \
-    OPT_BOOL("sudo", struct conf, sudo, .help = "Become root on the machines with sudo"), \
+    SUDO_FLAG_ROWS(struct conf), \
     OPT_LIST("endpoints", struct conf, endpoints, .arg = "URLS", .help = "The etcd that has the lock, if it is not that of this machine's fleet")
 
 static const struct opt run_flags[] = {
@@ -87,7 +87,9 @@ static int invoke(const struct command *c, int argc, char **argv, struct err *e)
     } else if (r == 0 && (in.n_args < c->min_args || in.n_args > c->max_args)) {
         r = err_say(e, ERR_USAGE, "usage: stead drill %s [FLAGS] %s", c->name, c->arguments);
     } else if (r == 0) {
-        r = c->run(&in, e);
+        r = target_flags_check(&conf.target, e);
+        r = r ?: target_flags_read_password(&conf.target, argv, e);
+        r = r ?: c->run(&in, e);
     }
     opt_free(&flags);
     arena_deinit(&arena);

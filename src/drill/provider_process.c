@@ -106,8 +106,8 @@ static int collect(struct drill *d, pid_t pid, const int pipes[2], uint64_t time
     return 0;
 }
 
-static int run_program(struct drill *d, const char *const *argv, uint64_t timeout_ns,
-                       struct capture *c, struct err *e)
+static int run_program(struct drill *d, const char *const *argv, struct slice input,
+                       uint64_t timeout_ns, struct capture *c, struct err *e)
 {
     int out[2] = {-1, -1}, errors[2] = {-1, -1}, status;
     int r = pipe2(out, O_CLOEXEC) < 0 || pipe2(errors, O_CLOEXEC) < 0
@@ -118,6 +118,7 @@ static int run_program(struct drill *d, const char *const *argv, uint64_t timeou
 
     r = r
             ?: process_start(&(struct process_conf){.argv = argv,
+                                                    .input = input,
                                                     .own_group = true,
                                                     .stdio = (const int[]){-1, out[1], errors[1]}},
                              &pid, e);
@@ -163,6 +164,7 @@ static int run_with(struct drill *d, struct arena *a, const struct activity *act
 {
     const char **argv = make_argv(a, first, document_get(act->settings, "arguments"));
     const char *const names[] = {"stdout", "stderr"};
+    const char *password = act->provider == PROVIDER_PROFILE ? d->conf->target.sudo_password : NULL;
     struct capture c = {0};
     int r;
 
@@ -170,7 +172,7 @@ static int run_with(struct drill *d, struct arena *a, const struct activity *act
         return err_say(e, ERR_LIMIT, "the arguments are too large");
     buf_init(&c.outputs[0], OUTPUT_BYTES_MAX);
     buf_init(&c.outputs[1], OUTPUT_BYTES_MAX);
-    r = run_program(d, argv, act->timeout_ns, &c, e);
+    r = run_program(d, argv, slice_str(password ?: ""), act->timeout_ns, &c, e);
     *ret = r < 0 ? NULL : json_obj(a);
     json_set_cstr(*ret, "status", json_i64(a, c.status));
     for (size_t i = 0; i < 2; i++) {
@@ -229,7 +231,8 @@ int provider_profile(struct drill *d, struct arena *a, const struct activity *ac
                            "json",
                            "--target",
                            act->machine.target,
-                           d->conf->sudo ? "--sudo" : NULL,
+                           d->conf->target.sudo ? "--sudo" : NULL,
+                           d->conf->target.sudo_password ? "--sudo-password-file=/dev/stdin" : NULL,
                            NULL};
     struct json *process = NULL, *report = NULL, *failed = json_arr(a);
     int64_t status, passed = 0, skipped = 0;

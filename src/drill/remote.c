@@ -21,7 +21,8 @@ int remote_open(const struct conf *conf, const struct machine *m, struct runner 
 {
     const struct runner_conf runner = {.target = m->target,
                                        .ssh_options = (const char *const *)conf->ssh_options,
-                                       .sudo = conf->sudo,
+                                       .sudo = conf->target.sudo,
+                                       .sudo_password = conf->target.sudo_password,
                                        .connect_timeout_ns = CONNECT_TIMEOUT_NS,
                                        .call_timeout_ns = CALL_TIMEOUT_NS,
                                        .batch = true};

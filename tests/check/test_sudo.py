@@ -1,4 +1,5 @@
 """sudo with a password. sudo, PAM and sshd are the real programs, on a host of the test's own."""
+import json
 import os
 import pathlib
 import shutil
@@ -6,7 +7,8 @@ import shutil
 import pytest
 
 from harness.checked_host import AS_ANN, CheckedHost
-from harness.ring import program
+from harness.drill import experiment, fault, probe, step
+from harness.ring import needs, program
 from harness.sshd import PROGRAM_PATHS, SSHD, keygen
 
 TOOLS = pathlib.Path(os.environ.get("PEER_GUEST_TOOLS", "/"))
@@ -99,6 +101,24 @@ def test_apply_passes_the_password_on_to_its_profile(host):
     assert "uid=0" in done.stdout and "2 successful, 0 failures" in done.stdout, done.stderr
     assert (done.stdout + done.stderr).count("chmod o-r") == 1
     assert attempts(host) == [PASSWORD] * 2
+
+
+@needs("stead-drill")
+@pytest.mark.slow
+@pytest.mark.parametrize("target, before, flags", [
+    (TARGETS[1], "", "--sudo-password-file password"), (TARGETS[0], 'STEAD_SUDO_PASSWORD="$(cat password)"', "--sudo"),
+    (TARGETS[0], "", '--sudo-password="$(cat password)"')])
+def test_drill_uses_the_password_for_faults_and_profiles_only(host, target, before, flags):
+    shutil.copy(program("stead-drill"), host.path("/mnt/bin"))
+    host.write("/mnt/x.json", json.dumps(experiment(
+        fault("fill-disk", machine=target, path="/var/cache", size="64K"), step("profile", path="root.rb", machine=target),
+        probe("{ cat; env; } | grep 'e[s]ame'", 1), machines=target)))
+    output = host.output(f"{before} {AS_ANN} stead-drill run x.json --journal-path=/dev/null {flags} 2>&1")
+    assert "is undone" in output and set(attempts(host)) == {PASSWORD}
+    for command in "status", "undo":
+        done = host.run(f"{AS_ANN} stead-drill {command} --sudo-password=hunter2 {target} 2>&1")
+        assert done.returncode and "not accepted" in done.stdout
+    assert attempts(host).count("hunter2") == 2
 
 
 @pytest.mark.parametrize("flags, reason", [
