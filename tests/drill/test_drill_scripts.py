@@ -25,7 +25,7 @@ def test_a_kill_is_seen_only_if_systemd_tells_of_it(run, state, status):
 
 @pytest.mark.parametrize("machine, status", [("c", 0), ("10.0.0.3", 0), ("ssh://root@10.0.0.3", 0), ("b", 9)])
 def test_the_node_of_a_server_that_is_cut_off_is_found_by_name_or_address(machine, status):
-    script = re.search(r"notices it.*?- \|\n(.*?)- sh\n", (SOURCES / "drills/server-cut-off.yaml").read_text(), re.DOTALL)[1]
+    script = re.search(r"notices it.*?- \|\n(.*?)- sh\n", (SOURCES / "drills/server-cut-off.yaml.in").read_text(), re.DOTALL)[1]
     stand_ins = """systemctl() { :; }; sleep() { exit 9; }
         stead() { printf '%s <none> 1d v1.34.3 %s <none> Debian\\n' 'b Ready' 10.0.0.2 'c NotReady' 10.0.0.3; }\n"""
     assert subprocess.run(["sh", "-c", stand_ins + script, "sh", machine]).returncode == status
