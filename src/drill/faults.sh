@@ -333,14 +333,16 @@ link_check() {
     [ $# = 0 ] || [ $own != $# ] || fail 'the peers are addresses of the machine itself, so no packet would be selected'
     printf '%s\n' "${client%%[ %]*}" "${port##* }" "$ports" "$@"
 }
-# Prints a table that applies the rules $1 to the packets that link_check's words select.
+# Prints a table that applies the rules $1 to the packets that link_check's words select. Neighbor discovery stays open, and so does
+# MLD, without which a switch would stop passing that on.
 link_table() {
     rules=$1 client=$2 port=$3 ports=$4
     shift 4
     family() { case $1 in *:*) echo ip6 ;; *) echo ip ;; esac; }
     chain() {
         echo "chain $1 { type filter hook $1 priority -350; $2 lo accept"
-        echo 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-advert } accept'
+        echo 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } accept'
+        echo 'icmpv6 type { mld-listener-query, mld-listener-report, mld-listener-done, mld2-listener-report } accept'
         [ "$client" = none ] || echo "$(family "$client") $3 $client tcp $4 $port accept"
         for peer in $peers; do echo "$(family "$peer") $3 $peer goto by_port"; done
         [ -n "$peers" ] || echo goto by_port
@@ -368,15 +370,19 @@ link_has_dropped() {
 }
 link_restore() { nft "add table inet $0; delete table inet $0"; }
 
-# Loss. Its words are the share in 10,000, and then those of a link.
-loss_rule() { echo "numgen random mod 10000 <= $(($1 - 1)) counter drop"; }
+# Loss. Its words are the share in 10,000, and then those of a link. Without peers, a forwarded packet, such as a pod's, is
+# selected both when it arrives and when it leaves. It must run the risk only once.
+loss_rule() {
+    [ $# -gt 4 ] || echo 'meta oif != 0 fib saddr type != local accept'
+    echo "numgen random mod 10000 <= $(($1 - 1)) counter drop"
+}
 loss_check() {
     echo "$1"
     shift
     link_check "$@"
-    why=$(link_table "$(loss_rule 1)" none none all | nft -c -f - 2>&1) || fail "loss needs the kernel module nft_numgen: $why"
+    why=$(link_table "$(loss_rule 1)" none none all | nft -c -f - 2>&1) || fail "loss needs the kernel modules nft_numgen and nft_fib_inet: $why"
 }
-loss_begin() { rule=$(loss_rule "$1"); shift; link_table "$rule" "$@" | nft -f -; }
+loss_begin() { rule=$(loss_rule "$@"); shift; link_table "$rule" "$@" | nft -f -; }
 
 # Delay. Its words are the time, the interfaces, and then those of a link. nftables puts the selected packets into a fourth band
 # of a prio qdisc, which has netem. The kernel's default qdiscs have the handle 0, and come back when ours is deleted.
@@ -429,12 +435,12 @@ delay_end() { link_restore; qdiscs=$(tc qdisc show); delay_each delay_remove "$@
 
 # The clock. The check takes the offset in seconds with its sign. It prints that, the time of the boot, and the time daemons.
 # The kernel computes the time of the boot from the clock and the uptime, so it moves with each step of the clock and with nothing
-# else. The hardware clock is not set, and so a reboot ends the fault.
+# else. The hardware clock is not set.
 clock_owner=/run/stead-drill-clock
 clock_boot_time() { sed -n 's/^btime //p' /proc/stat; }
 clock_daemons() {
     units_active
-    printf '%s\n' $units | grep -xE '(systemd-timesyncd|chronyd?|ntpd?|ntpsec|ntpd-rs|openntpd)[.]service' | paste -sd ' '
+    printf '%s\n' $units | grep -xE '(systemd-timesyncd|chronyd?|chronyd-restricted|ntpd?|ntpsec|ntpd-rs|openntpd)[.]service' | paste -sd ' '
 }
 # The kernel's first PID namespace has a fixed number, and CAP_SYS_TIME is bit 25.
 clock_check() {

@@ -212,6 +212,27 @@ def test_loss_drops_its_share_of_the_selected_packets(box):
 
 
 @needs_nft
+@pytest.mark.parametrize("peers", [{}, {"peers": "10.9.0.2"}])
+def test_a_forwarded_packet_runs_the_risk_of_loss_once(box, peers):
+    add_link(box)
+    box.sh("""echo 1 >/proc/sys/net/ipv4/ip_forward; ip netns add pod; ip link add pod up type veth peer name eth netns pod
+        ip address add 10.8.0.1/24 dev pod; ip -n pod link set eth up; ip -n pod address add 10.8.0.2/24 dev eth
+        ip -n pod route add default via 10.8.0.1""")
+    send = shell("send", "ip netns exec pod bash -c 'for i in $(seq 2000); do echo >/dev/udp/10.9.0.2/9; done'")
+    box.run(experiment(fault("loss", machine="local://", percent=25, ports=9, **peers), send, **HERE))
+    assert 380 < int(box.journal["stead"]["faults"][0]["before_undo"]["seen"].split()[-1]) < 620
+
+
+@needs_nft
+def test_the_messages_that_keep_an_ipv6_link_up_are_not_dropped(box):
+    link = shell("link", """ip link add one up type veth peer name two; echo 0 >/proc/sys/net/ipv6/conf/two/accept_dad; ip link set two up
+        until [ $(grep -cE '^Icmp6Out(MLDv2Reports|RouterSolicits)\\s+[1-9]' /proc/net/snmp6) = 2 ]; do sleep 0.05; done""")
+    link["provider"]["timeout"] = 30
+    assert "no packet was dropped" in box.run(experiment(fault("cut-link", machine="local://"), link, **HERE), status=1)
+    assert box.journal["run"][1]["status"] == "succeeded"
+
+
+@needs_nft
 def test_a_delay_is_refused_before_any_change(box):
     def refusal(**more):
         said = box.run(experiment(fault("delay", machine="local://", delay="50ms", **more), **HERE), status=1)
