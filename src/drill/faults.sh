@@ -457,8 +457,11 @@ clock_check() {
 }
 # Whether the clock has moved by the offset $1, give or take a half, since the time of the boot was $2.
 clock_has_moved() { moved=$(($(clock_boot_time) - $2)); [ $(((moved - $1) * (moved - $1) * 4)) -lt $(($1 * $1)) ]; }
+# A shutdown may save the time for the next boot, so a unit that ends with the runner's deferred command fires the undo before.
 clock_shift() {
     ln -s "$0" $clock_owner
+    systemd-run -q --collect --remain-after-exit --unit="stead-deferred-$0-shutdown" -p "BindsTo=stead-deferred-$0.service" \
+        -p "ExecStop=-/bin/sh /run/stead-runner/deferred/$0/fire" true
     [ -z "$3" ] || systemctl stop -- $3
     [ "$(clock_boot_time)" = "$2" ] || fail 'something else has just set the clock'
     date -u -s "$1 seconds"
@@ -470,9 +473,11 @@ clock_is_off() {
     echo "the clock is off by $moved s"
 }
 # A clock that something else has set is left alone. A daemon that runs again is restarted, so that it measures anew.
+# When timesyncd starts, it advances the clock to the time of its file, which it may have written during the fault.
 clock_restore() {
     [ "$(readlink $clock_owner)" = "$0" ] || exit 0
     ! clock_has_moved "$@" || date -u -s "$1 seconds ago"
+    touch -c /var/lib/systemd/timesync/clock || true
     [ -z "$3" ] || { systemctl reset-failed -- $3 2>/dev/null || true; systemctl restart -- $3; }
     rm $clock_owner
 }

@@ -14,6 +14,7 @@
 #include "drill/experiment/fault_types.h"
 #include "drill/experiment/redact.h"
 #include "drill/remote.h"
+#include "drill/skew.h"
 
 #define OBSERVE_AHEAD_NS (10 * NS_PER_S) /* This is enough for a slow login. */
 
@@ -29,6 +30,8 @@ struct fault {
     uint64_t deadline_ns; /* The time of day from which the machine may undo it. */
     int undo_result;
     struct err undo_error;
+    bool undo_pending;        /* The machine may still have the undo. */
+    struct skew skew;         /* Before a fault that moves the clock. */
     struct arena arena;       /* It holds the next two. */
     const struct json *words; /* What the check has printed. */
     const struct json *units; /* What units_before has printed, or NULL without systemd. */
@@ -270,12 +273,15 @@ static int cause_fault(struct drill *d, struct arena *a, const struct activity *
     cleanup_runner struct runner *runner = NULL;
     struct runner_response response;
     struct fault *f;
+    struct skew skew = {0};
     uint64_t number;
     int r = machines_permit(&d->experiment->machines, m, e);
 
     r = r ?: remote_open(d->conf, m, &runner, e);
     r = r ?: check_fault(d, runner, a, act, &words, e);
     r = r ?: remote_run(runner, a, "units_before", NULL, &units, e);
+    if (r == 0 && act->fault->moves_clock)
+        r = skew_before_fault(runner, a, &skew, e);
     if (r < 0)
         return r;
     if (drill_is_interrupted(d) || d->status != DRILL_COMPLETED)
@@ -283,6 +289,7 @@ static int cause_fault(struct drill *d, struct arena *a, const struct activity *
     if (getrandom(&number, sizeof number, 0) != sizeof number)
         return err_set(e, -errno, "get random bytes");
     f = record_fault(d, a, act, m, number);
+    f->skew = skew;
     f->words = json_clone(&f->arena, words);
     f->units = units && units->first ? json_clone(&f->arena, units) : NULL;
     json_set_cstr(request, "id", json_cstr(a, f->id));
@@ -381,9 +388,10 @@ static void report_undo(struct drill *d, struct arena *a, struct fault *f)
         state = "undo-failed";
         json_set_cstr(changes, "error", redacted(d, a, f->undo_error.msg));
         drill_say(d, "  ERROR: '%s' IS NOT UNDONE on %s: %s", name, machine, f->undo_error.msg);
-        drill_say(d,
-                  "  The machine keeps trying from its deadline on. See 'stead drill status %s'.",
-                  machine);
+        if (f->undo_pending)
+            drill_say(
+                d, "  The machine keeps trying from its deadline on. See 'stead drill status %s'.",
+                machine);
     } else if (f->confirmed) {
         state = "expired";
         drill_say(d, "  '%s' had already ended on %s", name, machine);
@@ -434,6 +442,9 @@ static void undo_one(void *ctx, size_t i)
     if (f->unseen && !json_get_bool(f->activity->settings, "may_end", false))
         d->no_effect = true;
     f->undo_result = remote_fire(d->conf, &f->machine, slice_str(f->id), &f->undo_error);
+    f->undo_pending = has_undo_failed(f);
+    if (f->activity->fault->moves_clock && !f->undo_pending)
+        f->undo_result = skew_await(d, &f->machine, f->skew, &f->undo_error) ?: f->undo_result;
     f->end_ns = clock_wall_ns(&clock_system);
 }
 

@@ -37,6 +37,7 @@ clock_owner=owner
 clock_boot_time() { cat boot; }
 date() { case $3 in *ago) sign=- ;; *) sign=+ ;; esac; echo $(($(cat boot) $sign (${3%% *}))) >boot; }
 systemctl() { case $1 in stop | restart) echo "$1 $3" ;; esac; }
+touch() { :; }
 echo 1000 >boot
 """
 
@@ -49,6 +50,6 @@ echo 1000 >boot
     ("echo 9000 >boot", 9000)], ids=["held", "undo repeated", "corrected", "set otherwise"])
 def test_the_clock_is_set_back_once_and_only_if_it_is_still_off(tmp_path, offset, between, left):
     drop = ["setpriv", "--bounding-set=-sys_time", "--inh-caps=-sys_time"] if os.geteuid() == 0 else []
-    script = (SOURCES / "faults.sh").read_text() + STAND_INS + f'clock_shift "$@"; {between}; (clock_restore "$@"); (clock_restore "$@"); cat boot; ls'
+    script = (SOURCES / "faults.sh").read_text().replace("systemd-run", ":") + STAND_INS + f'clock_shift "$@"; {between}; (clock_restore "$@"); (clock_restore "$@"); cat boot; ls'
     said = subprocess.check_output([*drop, "sh", "-euc", script, "id", offset, "1000", "ntp.service"], cwd=tmp_path, text=True)
     assert said == f"stop ntp.service\nrestart ntp.service\n{left}\nboot\n"

@@ -187,7 +187,7 @@ static const struct fault_type types[] = {
     {"fill-disk",  .check = "disk_check",           .cause = "disk_fill",      .observe = "disk_is_filled",    .undo = "disk_free",
      .arguments = disk_arguments, .members = {ON_MACHINE, MAY_END, {"path", IS_TEXT, true}, {"size", IS_NUMBER | IS_TEXT, false}}},
     {"clock",      .check = "clock_check",          .cause = "clock_shift",    .observe = "clock_is_off",      .undo = "clock_restore",
-     .arguments = clock_argument, .members = {ON_MACHINE, MAY_END, {"offset", IS_DURATION, true}}},
+     .moves_clock = true, .arguments = clock_argument, .members = {ON_MACHINE, MAY_END, {"offset", IS_DURATION, true}}},
 };
 /* clang-format on */
 

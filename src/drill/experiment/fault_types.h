@@ -25,6 +25,7 @@ struct fault_type {
     const char *find_leader;
     const char *check, *cause, *observe, *undo;
     const char *observe_last; /* If set, it replaces `observe` before the undo. */
+    bool moves_clock;         /* The controller's clock is the witness of its undo. */
     /* Appends the arguments of the check. Returns 0, or ERR_CONFIG with the line. */
     int (*arguments)(struct arena *a, const struct experiment *x, const struct activity *act,
                      struct json *list, struct err *e);
