@@ -28,6 +28,7 @@ VALUES = [
     ("[file('test.rb').file.stat[:type], file('none').file.stat, mount('/').file.path]", "[:file, {}, '/']"),
     ("auditd_conf('test.rb').conf_path", "'test.rb'"),
     (r"parse_config('a b c', assignment_re: /(.) (.) (.)/, key_vals: 2).a", "%w[b c]"),
+    ("os[:platform][:release] == os.release", "true"),
     ("[os[:family_hierarchy].last, os.supported?([{ platform: 'linux' }]), os.supported?([{ platform: 'aix' }])]", "['os', true, false]"),
     ("linux_kernel_parameter('kernel.ostype').value", "'Linux'"),
     ("passwd.params[0]['user'].clear && passwd.params.clear && passwd.users[0]", "'root'"),

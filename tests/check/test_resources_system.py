@@ -236,6 +236,7 @@ def test_ports(host):
         port(8080) | addresses | eq %w[127.0.0.1]
         port(53) | protocols | eq %w[udp]
         port(8080) | processes | include(/python/)
+        Inspec::Resources::LinuxPorts.new(inspec).info.map { _1['process'] if _1['port'] == 8080 }.compact | include(/python/)
         port(8080) | pids | eq [command('ss -Hltnp').stdout[/pid=(\\d+)/, 1].to_i]
         port('0.0.0.0', 8080) | not be_listening
         port.where { protocol =~ /tcp/ } | ports | eq [8080]
@@ -333,6 +334,11 @@ def test_postgres_session(host):
         host.holds(session % ('"it\'s $ecret"', "\"SELECT '$(id)' UNION SELECT 'b' ORDER BY 1\"") + " | lines | match_array %w[$(id) b]")
         host.cannot_know(session % ("'wrong'", "'SELECT 1'") + " | output | eq '0'", "authentication failed")
         host.cannot_know(session % ('"it\'s $ecret"', "'SELEKT'") + " | output | eq '0'", "syntax error")
+        refused = session % ('"it\'s $ecret"', "'TABLE pg_authid'") + " | output | "
+        host.expect(f"{refused}match(/^ERROR: +permission denied/)\n{refused}include 'ERROR'", ["passed", "error"])
+        host.expect(refused + "match(/ERROR: +syntax/)", ["failed", "error"])
+        host.cannot_know(refused + "match(/on/)", "permission denied")
+        host.cannot_know(session % ("'wrong'", "'SELECT 1'") + " | output | match(/ERROR/i)", "authentication failed")
     assert "ecret" not in host.path("/mnt/arguments").read_text()
 
 

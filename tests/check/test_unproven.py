@@ -10,6 +10,8 @@ SSHD = "sshd_config('sshd')"
 UNPROVEN = [
     MISSING,
     "describe(1) { it { cmp 1 } }",
+    "describe(command('find . ! -user nope | wc -l')) { its('stdout.strip') { should eq '0' } }",
+    "describe(command('find /nope | wc -l')) { its('stdout.strip') { should eq '0' }; its('stdout') { should match(/^0/) } }",
     "describe('finding') { it { should match '' }; it { should match(//) } }",
     "describe(file('/nope')) { it { should_not match /x/ } }",
     "describe.one { describe(1) { it { should eq 1 } }; describe(1) { it { should eqq 1 } } }",
@@ -61,6 +63,7 @@ UNPROVEN = [
     "describe(login_defs('sshd').UMASK) { it { should_not eq '022' } }",
 ]
 PROVEN = [
+    "describe(command('grep -c ^nope /etc/passwd')) { its('stdout.strip') { should eq '0' } }",
     "describe('') { it { should match '' } }",
     f"describe({SSHD}) {{ its('Ciphers') {{ should be_nil }}; its('PermitEmptyPasswords') {{ should_not eq 'yes' }} }}",
     f"describe({SSHD}.params['denyusers'].to_a) {{ it {{ should be_empty }} }}",

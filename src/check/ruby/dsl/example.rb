@@ -35,7 +35,7 @@ module Stead
 
       @example.__verified
       @example.__describe_by(matcher, negated)
-      actual = @actual.call
+      actual = value_for(matcher, negated)
       Resources.ensure_usable(actual)
       met = negated ? refutes?(matcher, actual) : matcher.matches?(actual)
       Variants.negation if negated
@@ -45,6 +45,15 @@ module Stead
 
       message = message.call if message.is_a?(Proc)
       raise Failure, (message || (negated ? matcher.failure_message_when_negated : matcher.failure_message)).to_s
+    end
+
+    # A refusal is a value only for a test that asks for one. Otherwise /on/ would match "permission denied".
+    def value_for(matcher, negated)
+      @actual.call
+    rescue Inspec::Exceptions::QueryRefused => e
+      raise e if negated || !(matcher.is_a?(Match) || matcher.is_a?(Include)) || !matcher.description.include?('ERROR')
+
+      e.message
     end
 
     def refutes?(matcher, actual)

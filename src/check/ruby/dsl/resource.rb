@@ -9,6 +9,9 @@ module Inspec
   module Exceptions
     class ResourceSkipped < StandardError; end
     class ResourceFailed < StandardError; end
+
+    # A server has refused a query. The message is the server's own.
+    class QueryRefused < ResourceFailed; end
   end
 
   module Log

@@ -88,7 +88,8 @@ module Stead
       def vacuous?(value)
         case value
         when true then true
-        when String, Hash then value.empty?
+        when String then ['', '0', "0\n"].include?(value) # wc and grep -c print a count.
+        when Hash then value.empty?
         when Array then value.all? { |item| vacuous?(item) }
         when Numeric then value.zero?
         else !value

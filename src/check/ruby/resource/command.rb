@@ -6,7 +6,7 @@ module Inspec::Resources
     NOT_FOUND = /^\S*sh: .*: (command )?not found$|^\S*bash: (line \d+: )?\S+: No such file or directory$/
     BAD_SYNTAX = /^(\S+): (?:-c: )?(?:(?:line )?\d+: )?((?:syntax error|bad substitution|unexpected EOF|set: illegal option).*)$/i
     FORBIDDEN = /^.*(Permission denied|Operation not permitted|(must|need to) be root).*$/
-    BAD_USAGE = /: (unknown|unrecognized|invalid|illegal) (option|predicate)|: Is a directory$/i
+    BAD_USAGE = /: (unknown|unrecognized|invalid|illegal) (option|predicate)|: Is a directory$|^find: .*(not the name of|invalid)/i
     COMPLAINT = %r{^(?!.*(/proc/\d|warning)).+}i
     # A search of the whole disk always meets processes that have just ended.
     OBSTACLE = %r{^(?!.*/proc/\d).*(No such file or directory|not found$|Permission denied|not permitted|be root|password is required).*}
@@ -25,7 +25,7 @@ module Inspec::Resources
     end
 
     def result
-      record_obstacle(raw_result.stdout.empty? && gave_up?)
+      record_obstacle(["0\n", ''].include?(raw_result.stdout) && gave_up?) # wc counts no output as 0.
       raw_result
     end
 

@@ -30,7 +30,12 @@ module Inspec::Resources
 
     def query(sql, databases = [])
       environment = Array(databases).empty? ? @environment : @environment.merge('PGDATABASE' => Array(databases)[0].to_s)
-      QueryResult.new("PostgreSQL query: #{sql}") { Stead::Target.output_of(['psql', '-X', '-A', '-t', '-w', '-c', sql], env: environment) }
+      QueryResult.new("PostgreSQL query: #{sql}") do
+        Stead::Target.output_of(['psql', '-X', '-A', '-t', '-w', '-c', sql], env: environment)
+      rescue Inspec::Exceptions::ResourceFailed => e
+        refusal = e.message[/(?:^|status 1: )(ERROR: .*)/m, 1]
+        raise refusal ? Inspec::Exceptions::QueryRefused.new(refusal) : e
+      end
     end
 
     def to_s() = 'PostgreSQL Session'

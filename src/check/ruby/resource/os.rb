@@ -24,6 +24,7 @@ module Inspec::Resources
     def resource_id() = name
 
     def [](key)
+      return params.slice(:release, :arch) if key.to_s == 'platform'
       raise ArgumentError, "#{self} has no property '#{key}'" unless KEYS.include?(key.to_s)
 
       __send__(key.to_sym)

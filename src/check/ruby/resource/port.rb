@@ -105,4 +105,10 @@ module Inspec::Resources
       row['process'] = pid && Stead::Target.read("/proc/#{pid}/comm")&.chomp
     end
   end
+
+  # Libraries list all ports through this class of InSpec's.
+  class LinuxPorts
+    def initialize(_backend); end
+    def info() = Port.new.raw_data
+  end
 end
