@@ -62,6 +62,25 @@ def test_a_fleets_machine_or_pod_cannot_fill_etcd_through_vault(join, policy):
         c.must(c.write("cubbyhole/x", by=login("b").auth["client_token"], v="x" * 500_000))
         c.must(c.write("kv/a", v="x" * 500_000))
         # etcd's size goes up and down by some pages, so only now is it surely above the limit.
-        assert any(login("a").status == 500 for _ in range(20))
+        assert any("daily limit" in login("a").text for _ in range(40))
         assert "no space" in c.raw("GET", "/v1/cubbyhole/response", None, wrap | {"X-Vault-Token": wrapped}).text
         c.must(c.write("auth/token/revoke-self", by=flooder))
+
+
+@pytest.mark.slow
+def test_a_service_account_has_logins_for_many_pods_while_etcd_is_70_percent_full(join):
+    with Server(args=["--quota-backend-bytes=128000000"]) as etcd:
+        c = join(etcd.start().url).client
+        c.must(c.write("sys/auth/approle", type="approle"))
+        while etcd.api.Status().dbSizeInUse < 90e6:
+            etcd.api.Put(key=b"other", value=bytes(1_000_000))
+        logins = {}
+        for role in "stead-machines", "stead-pods":
+            c.must(c.write(f"auth/approle/role/{role}", role_id=role, token_policies=role))
+            secret = c.write(f"auth/approle/role/{role}/secret-id").data["secret_id"]
+            responses = (c.write("auth/approle/login", role_id=role, secret_id=secret) for _ in range(5000))
+            token = next(responses).auth["client_token"]
+            for _ in range(8):  # These leave little of the day's limit.
+                c.must(c.write("cubbyhole/x", by=token, v="x" * 1_040_000))
+            logins[role] = next(n for n, r in enumerate(responses) if "daily limit" in r.text)
+        assert logins["stead-pods"] > 6 * logins["stead-machines"] > 0

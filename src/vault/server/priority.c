@@ -75,22 +75,28 @@ enum write_priority request_priority(const struct request *rq)
     (8U << 20)                /* That is a login a minute. A fleet's etcd keeps a day's writes. */
 #define MACHINE_BUCKETS 16384 /* Of 1000 machines, few share a bucket. */
 #define ENTRY_BYTES     1024  /* The least that a write counts for. */
+#define POD_LOGIN_PART  8 /* All pods of a service account share a bucket, so a login counts less. \
+                           */
 
-/* A fleet gives these policies to the tokens of its machines and pods. */
-static bool is_machine_or_pod(struct names policies)
+/* A fleet gives these policies to the tokens of its machines and pods. Returns by what their writes
+ * are divided before they count, or 0 for a token without a limit. */
+static unsigned counted_part(struct names policies, enum write_priority priority)
 {
-    return names_has(policies, SLICE_LIT("stead-machines")) ||
-           names_has(policies, SLICE_LIT("stead-pods"));
+    if (names_has(policies, SLICE_LIT("stead-machines")))
+        return 1;
+    if (names_has(policies, SLICE_LIT("stead-pods")))
+        return priority == WRITE_LOGIN ? POD_LOGIN_PART : 1;
+    return 0;
 }
 
 /* A leaky bucket for each machine or service account, stored as the time at which it will be empty.
  */
-static bool exceeds_daily_bytes(const struct request *rq, struct slice entity_id)
+static bool exceeds_daily_bytes(const struct request *rq, struct slice entity_id, unsigned part)
 {
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     static uint64_t buckets[MACHINE_BUCKETS];
     const uint64_t day_ns = 86400 * NS_PER_S, now_ns = clock_mono_ns(&clock_system);
-    const uint64_t bytes = ENTRY_BYTES + store_dirty_bytes(rq->root.txn);
+    const uint64_t bytes = (ENTRY_BYTES + store_dirty_bytes(rq->root.txn)) / part;
     uint64_t *empty_ns = &buckets[store_hash(store_of(rq->root.txn), entity_id) % MACHINE_BUCKETS];
 
     pthread_mutex_lock(&mutex);
@@ -106,6 +112,7 @@ enum write_priority response_priority(const struct request *rq, enum write_prior
                                       const struct auth *auth)
 {
     const struct token *t = rq->token;
+    unsigned part;
 
     /* Any client can ask for a response to be stored so. A wrapping token gets the next one that
      * way, and does not tell whose it is. */
@@ -113,9 +120,9 @@ enum write_priority response_priority(const struct request *rq, enum write_prior
         priority = t && !token_is_wrapping(t) ? WRITE_DATA : WRITE_BULK;
     if (priority == WRITE_ESSENTIAL || !store_dirty(rq->root.txn))
         return priority;
-    if (t && is_machine_or_pod((struct names){t->policies, t->npolicies}))
-        return exceeds_daily_bytes(rq, t->entity_id) ? WRITE_BULK : priority;
-    if (auth && is_machine_or_pod((struct names){auth->policies, auth->npolicies}))
-        return exceeds_daily_bytes(rq, auth->entity_id) ? WRITE_BULK : priority;
+    if (t && (part = counted_part((struct names){t->policies, t->npolicies}, priority)))
+        return exceeds_daily_bytes(rq, t->entity_id, part) ? WRITE_BULK : priority;
+    if (auth && (part = counted_part((struct names){auth->policies, auth->npolicies}, priority)))
+        return exceeds_daily_bytes(rq, auth->entity_id, part) ? WRITE_BULK : priority;
     return priority;
 }

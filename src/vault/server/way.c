@@ -498,8 +498,12 @@ static void settle_uses(struct request *rq, int r)
 static const char *advice_for(const struct request *rq, int r)
 {
     if (r != -ENOSPC || !rq->mount || !rq->route ||
-        strcmp(rq->vault->conf.storage_type ?: "", "etcd") != 0 ||
-        request_priority(rq) != WRITE_ESSENTIAL)
+        strcmp(rq->vault->conf.storage_type ?: "", "etcd") != 0)
+        return "";
+    if (write_priority_set(WRITE_DATA) == WRITE_BULK) /* The request writes nothing more. */
+        return ". Once etcd is 70% full, each machine and service account has a daily limit, and "
+               "wrapping needs a login. An operator can compact etcd or raise its quota";
+    if (request_priority(rq) != WRITE_ESSENTIAL)
         return "";
     return ". etcd's quota or disk is full: "
            "delete unneeded keys outside vault's path or free the disk, run "
