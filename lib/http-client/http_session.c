@@ -1,12 +1,30 @@
 /*
  * The life of transfers. libcurl makes single requests, and redirects are followed here.
  */
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include "base/clock.h"
 #include "http-client/http_session_internal.h"
 
 /* So much of a redirect's body is read, to keep its connection. After more, it is closed. */
 #define REDIRECT_BODY_MAX ((size_t)64 * 1024)
 #define CANCEL_CHECK_MS   1000
+
+#define OWN_FD_MAX 256 /* New descriptors get the lowest free numbers, and few are inherited. */
+
+/* libcurl 7.88 wakes itself through a pair of sockets, and has no option that keeps them from the
+ * programs that this one runs. */
+static void keep_own_sockets(void)
+{
+    for (int fd = STDERR_FILENO + 1; fd < OWN_FD_MAX; fd++) {
+        struct ucred peer;
+        socklen_t n = sizeof peer;
+        if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &n) == 0 && peer.pid == getpid())
+            (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+    }
+}
 
 int http_session_new(const struct http_session_conf *conf, struct http_session **ret, struct err *e)
 {
@@ -17,6 +35,7 @@ int http_session_new(const struct http_session_conf *conf, struct http_session *
     cleanup_http_session struct http_session *s = xcalloc(1, sizeof *s);
     s->conf = *conf;
     s->multi = libcurl.multi_init();
+    keep_own_sockets();
     if (conf->connect_to)
         s->connect_to = libcurl.slist_append(NULL, conf->connect_to);
     if (!s->multi || (conf->connect_to && !s->connect_to))

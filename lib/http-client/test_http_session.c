@@ -4,6 +4,7 @@
 #include <setjmp.h>
 #include <stdint.h>
 #include <cmocka.h>
+#include <fcntl.h>
 
 #include "http-client/http.h"
 #include "http-client/stub_testing.h"
@@ -262,9 +263,28 @@ static void a_silent_server_is_left_at_the_time_limit_or_on_cancellation(void **
     close(b.fd);
 }
 
+static int count_inheritable(void)
+{
+    int n = 0;
+
+    for (int fd = 0; fd < 100; fd++)
+        n += fcntl(fd, F_GETFD) == 0;
+    return n;
+}
+
+static void a_session_leaves_no_descriptor_to_children(void **state)
+{
+    cleanup_http_session struct http_session *s = NULL;
+    const int before = count_inheritable();
+
+    assert_int_equal(http_session_new(&(struct http_session_conf){0}, &s, NULL), 0);
+    assert_int_equal(count_inheritable(), before);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_session_leaves_no_descriptor_to_children),
         cmocka_unit_test_setup(a_token_stays_with_its_origin, set_up),
         cmocka_unit_test_setup(an_aws_signature_stays_with_its_origin, set_up),
         cmocka_unit_test_setup(a_login_in_the_url_stays_with_its_origin, set_up),

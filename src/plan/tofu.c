@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 
 #include "base/base64.h"
 #include "base/file.h"
@@ -22,7 +21,6 @@
 /* Shell wrappers and old releases of Terraform put their output on lower descriptors, and the plan
  * file would be printed there, with the state's secrets. */
 #define PLAN_FD_MIN 10
-#define OWN_FD_MAX  256 /* New descriptors get the lowest free numbers, and few are inherited. */
 
 static bool is_on_path(struct session *s, const char *name)
 {
@@ -107,18 +105,6 @@ static int set_backend(struct session *s, const char *state, const char *plan)
     return r;
 }
 
-/* tofu inherits the user's descriptors, as -var-file=<(...) needs. libcurl 7.88 would add a pair of
- * sockets, which it has no option for. */
-static void keep_own_sockets(void)
-{
-    for (int fd = STDERR_FILENO + 1; fd < OWN_FD_MAX; fd++) {
-        struct ucred peer;
-        socklen_t n = sizeof peer;
-        if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &n) == 0 && peer.pid == getpid())
-            (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-    }
-}
-
 int tofu_open(struct session *s, const char *state, const char *plan, struct tofu *ret)
 {
     *ret = (struct tofu){s, s->options.tofu, .plan_fd = -1};
@@ -133,7 +119,6 @@ int tofu_open(struct session *s, const char *state, const char *plan, struct tof
         return err_say(&s->err, ERR_CONFIG,
                        "neither tofu nor terraform is on the PATH; install one "
                        "(https://opentofu.org), or name it with --tofu");
-    keep_own_sockets();
     cleanup_close int fd = memfd_create("plan", 0);
     ret->plan_fd = fd < 0 ? fd : fcntl(fd, F_DUPFD, PLAN_FD_MIN);
     if (ret->plan_fd < 0)
