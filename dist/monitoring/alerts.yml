@@ -123,6 +123,10 @@ groups:
         expr: increase(vault_audit_log_request_failure[5m]) + increase(vault_audit_log_response_failure[5m]) > 0
         labels: {severity: critical}
         annotations: {summary: "vault at {{ $labels.instance }} can write to no audit device, so requests fail."}
+      - alert: VaultStatesNearQuota
+        expr: vault_terraform_used_bytes / vault_terraform_quota_bytes > 0.8
+        labels: {severity: warning}
+        annotations: {summary: "The states in {{ $labels.mount_point }} use over 80% of their quota. At 100%, vault refuses plans."}
       - alert: VaultCertificateExpiring
         expr: >
           vault_certificate_expiry_timestamp_seconds - time()

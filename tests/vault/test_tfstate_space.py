@@ -42,7 +42,7 @@ def test_the_quota_stops_new_work_only_and_its_advice_helps(fresh):
     running = Backend(fresh, fresh.root_token, "running")
     assert [running.post(state_text(1)).status, running.lock().status] == [409, 200]
     _stale, still_open = (submit(fresh, fresh.root_token, name, "create").data["id"] for name in "ab")
-    assert "vault write terraform/prune" in apply_until_refused(fresh, "quota")
+    assert "stead vault write terraform/prune" in apply_until_refused(fresh, "quota")
     assert Backend(fresh, fresh.root_token, "b").lock("state-push").status == 423
     assert [running.post(state()).status, running.unlock().status] == [200, 200]
     gauges = {g["Name"].rpartition("terraform.")[2]: g["Value"] for g in c.read("sys/metrics").json["Gauges"]}
@@ -72,6 +72,42 @@ def test_the_count_follows_concurrent_writes_a_restart_and_deletes(fresh):
             assert usage(fresh)["used_bytes"] > NOISE_BYTES
             c.must(c.call("DELETE", f"terraform/versions/{name}", query={"version": version}))
     assert usage(fresh)["used_bytes"] == 0
+
+
+def test_a_restored_backup_has_its_own_count(fresh):
+    c, t = set_up(fresh).client, Backend(fresh, fresh.root_token, "a")
+    for _ in range(3):
+        t.apply(state())
+    before, backup = usage(fresh), c.must(c.read("sys/storage/raft/snapshot")).body
+    c.must(c.write("terraform/prune", keep_versions=1))
+    assert usage(fresh) != before
+    c.must(c.raw("POST", "/v1/sys/storage/raft/snapshot", backup))
+    assert usage(fresh) == before
+
+
+def test_pruning_spares_a_running_apply_and_needs_an_operator(fresh):
+    c, ann = set_up(fresh).client, login(fresh, "ann", "developer")
+    for serial in 1, 2:
+        Backend(fresh, ann, "shop/a").apply(state_text(serial))
+    c.must(c.write("terraform/rules/shop"))
+    plan = submit(fresh, ann, "shop/a", "create").data["id"]
+    t = Backend(fresh, ann, "shop/a", plan)
+    assert t.lock().status == 200
+    assert [c.write("terraform/prune", by=by, keep_versions=1).status for by in (ann, login(fresh, "olga", "operator"))] == [403, 204]
+    assert [t.get().body, t.post(state_text(3)).status, t.unlock().status] == [state_text(2), 200, 200]
+    assert c.read(f"terraform/plan/{plan}").data["status"] == "used"
+
+
+@pytest.mark.slow
+def test_many_changes_are_summed_long_before_the_minute_ends(new_vault):
+    vault = new_vault(settings="raw_storage_endpoint = true").start()
+    vault.init_and_unseal()
+    c, t = set_up(vault).client, Backend(vault, vault.root_token, "a")
+    for serial in range(70):
+        t.apply(state_text(serial))
+    before, raw = usage(vault), "sys/raw/logical/" + c.read("sys/mounts").data["terraform/"]["uuid"]
+    until(lambda: c.read(f"{raw}/config/usage").status == 200, patience=20)
+    assert usage(vault) == before
 
 
 @pytest.mark.slow

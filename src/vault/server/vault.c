@@ -9,6 +9,7 @@
 #include "vault/engine/ldap/ldap_account.h"
 #include "vault/engine/db_call.h"
 #include "vault/engine/pki/acme/acme.h"
+#include "vault/engine/tfstate/space.h"
 #include "vault/engine/tfstate/tfstate.h"
 #include "vault/engine/tfstate/webhook.h"
 #include "vault/identity/lockout.h"
@@ -282,10 +283,15 @@ static mount_work minute_work(const struct mount *m)
     return m->engine ? m->engine->tick : NULL;
 }
 
+static int tfstate_work(struct request *rq)
+{
+    return webhook_send_due(rq) ?: rq->rest.n ? 0 : space_sum_changes(rq);
+}
+
 static mount_work rotation_work(const struct mount *m)
 {
     if (m->engine == &tfstate_engine)
-        return webhook_send_due;
+        return tfstate_work;
     if (m->engine == &ldap_secrets_engine)
         return ldap_account_rotate_due;
     return m->engine == &database_engine ? db_static_rotate_due : NULL;
@@ -303,7 +309,7 @@ static int tick_mount(struct request *rq, void *ctx)
     if (!rq->mount || !t->work(rq->mount) || rq->mount->tainted)
         return 0;
     rq->rest = slice_skip(t->path, rq->mount->path.n);
-    if (rq->rest.n && t->work(rq->mount) != webhook_send_due) /* The mount has been replaced. */
+    if (rq->rest.n && t->work(rq->mount) != tfstate_work) /* The mount has been replaced. */
         return 0;
     t->type = rq->mount->engine->type;
     rq->path = rq->mount->path;

@@ -78,6 +78,25 @@ int tf_record_all(struct request *rq, const char *dir, struct json **ret)
                                  : -ENOMEM;
 }
 
+static int collect_name(void *ctx, struct slice key, struct slice value)
+{
+    struct scan *s = ctx;
+
+    json_add(s->records, json_fmt(s->arena, "%.*s", SLICE_ARG(slice_skip(key, s->prefix_bytes))));
+    return arena_failed(s->arena) ? -ENOMEM : 0;
+}
+
+int tf_record_names(struct request *rq, const char *dir, struct json **ret)
+{
+    const struct slice prefix = arena_fmt(rq->arena, "%.*s%s/", SLICE_ARG(rq->view.prefix), dir);
+    struct scan s = {rq->arena, prefix.n, json_arr(rq->arena)};
+
+    *ret = s.records;
+    return prefix.n && s.records
+               ? store_scan(rq->view.txn, prefix, SLICE_EMPTY, 0, collect_name, &s)
+               : -ENOMEM;
+}
+
 int tf_record_enter_mount(struct request *rq, const struct mount *mount)
 {
     const struct mounts *mounts;
@@ -109,12 +128,9 @@ int tf_record_nearest(struct request *rq, const char *dir, struct slice name, st
 
 int tf_record_list(struct request *rq, const char *dir)
 {
-    struct json *all, *keys = json_arr(rq->arena);
-    const int r = tf_record_all(rq, dir, &all);
+    struct json *keys;
 
-    json_each (record, all)
-        json_add(keys, json_str(rq->arena, record->key));
-    return r ?: out_keys(rq, keys);
+    return tf_record_names(rq, dir, &keys) ?: out_keys(rq, keys);
 }
 
 struct json *tf_record_shown(struct request *rq, const struct json *record)

@@ -13,6 +13,8 @@ int tf_record_put(struct request *rq, const char *dir, struct slice name, struct
 int tf_record_delete(struct request *rq, const char *dir, struct slice name);
 /* Gives all records below DIR, at any depth, as an array. Each has its name as the key. */
 int tf_record_all(struct request *rq, const char *dir, struct json **ret);
+/* Gives only their names, and reads no record. */
+int tf_record_names(struct request *rq, const char *dir, struct json **ret);
 /* Gives the record of the longest path that is the name or a parent of it, or NULL. It has that
  * path as its key. */
 int tf_record_nearest(struct request *rq, const char *dir, struct slice name, struct json **ret);

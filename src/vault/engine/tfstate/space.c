@@ -12,6 +12,7 @@
 /* Two applies may each add a whole history of the default size beyond the quota. */
 #define OVERDRAFT_BYTES (256U << 20)
 #define RECORD_BYTES    512 /* Each piece counts for a version's record too, so that none is free. */
+#define CHANGES_MAX     64  /* Reading that many adds little to a save. */
 
 /* Clients that have quotas in etcd stop at 85%, so even a snapshot must not go beyond that. */
 static const struct {
@@ -112,20 +113,35 @@ int space_ask_etcd(struct request *rq)
     return r;
 }
 
-int space_refresh(struct request *rq)
+static int store_total(struct request *rq, const struct count *c, int64_t bytes)
 {
     struct json *total = json_obj(rq->arena);
+    int r = 0;
+
+    json_each (change, c->changes)
+        r = r ?: tf_record_delete(rq, "usage", change->key);
+    json_set_cstr(total, "bytes", json_i64(rq->arena, bytes));
+    json_set_cstr(total, "inherited_bytes", json_i64(rq->arena, c->inherited_bytes));
+    return r ?: tf_record_put(rq, "config", SLICE_LIT("usage"), total);
+}
+
+int space_sum_changes(struct request *rq)
+{
+    struct count c;
+    const int r = load_count(rq, &c);
+
+    return r != 0 || c.changes->n <= CHANGES_MAX ? r : store_total(rq, &c, c.bytes);
+}
+
+int space_refresh(struct request *rq)
+{
     struct count c = {0};
     int64_t bytes = 0;
-    int r = space_ask_etcd(rq) ?: load_count(rq, &c) ?: count_all(rq, &bytes);
+    const int r = space_ask_etcd(rq) ?: load_count(rq, &c) ?: count_all(rq, &bytes);
 
     if (r != 0 || (c.has_total && !c.changes->n && c.bytes == bytes))
         return r;
-    json_each (change, c.changes)
-        r = r ?: tf_record_delete(rq, "usage", change->key);
-    json_set_cstr(total, "bytes", json_i64(rq->arena, bytes));
-    json_set_cstr(total, "inherited_bytes", json_i64(rq->arena, c.inherited_bytes));
-    return r ?: tf_record_put(rq, "config", SLICE_LIT("usage"), total);
+    return store_total(rq, &c, bytes);
 }
 
 int space_read(struct request *rq, struct space *ret)
@@ -154,8 +170,8 @@ static struct slice advice(struct request *rq, const struct space *s, enum space
         return arena_fmt(rq->arena,
                          "States and plans take %.1f MiB, and their quota is %.1f MiB. An operator "
                          "can delete old versions and closed plans with "
-                         "'vault write %.*sprune keep_versions=N', or raise the quota with 'vault "
-                         "write %.*sconfig quota_bytes=BYTES'.",
+                         "'stead vault write %.*sprune keep_versions=N', or raise the quota with "
+                         "'stead vault write %.*sconfig quota_bytes=BYTES'.",
                          (double)s->used / mib, (double)s->quota / mib, SLICE_ARG(rq->mount->path),
                          SLICE_ARG(rq->mount->path));
     return arena_fmt(

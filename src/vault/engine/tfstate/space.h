@@ -37,6 +37,8 @@ int space_check(struct request *rq, enum space_stage stage, uint64_t bytes,
                 const char **ret_refusal);
 /* Counts a blob that has just become complete (sign 1), or is about to be deleted (sign -1). */
 int space_count(struct request *rq, struct slice blob, int sign);
+/* Adds the changes to the total if they are many, because each save reads them all. */
+int space_sum_changes(struct request *rq);
 /* Asks etcd, and replaces the changes by a new total. It counts all blobs for that, because a node
  * of release 0.3 may have been active. It runs once a minute. */
 int space_refresh(struct request *rq);

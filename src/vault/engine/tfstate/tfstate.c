@@ -47,11 +47,11 @@ static int prune_plan(struct request *rq, void *pruning)
 static int prune_all(struct request *rq, const char *dir,
                      int (*step)(struct request *rq, void *pruning))
 {
-    struct json *records;
-    int r = tf_record_all(rq, dir, &records);
+    struct json *names;
+    int r = tf_record_names(rq, dir, &names);
 
-    json_each (record, records)
-        r = r ?: vault_internal(rq->vault, step, &(struct pruning){rq, record->key});
+    json_each (name, names)
+        r = r ?: vault_internal(rq->vault, step, &(struct pruning){rq, name->text});
     return r;
 }
 
