@@ -2,7 +2,6 @@
  * The life of transfers. libcurl makes single requests, and redirects are followed here.
  */
 #include <fcntl.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -12,18 +11,21 @@
 #define REDIRECT_BODY_MAX ((size_t)64 * 1024)
 #define CANCEL_CHECK_MS   1000
 
-#define OWN_FD_MAX 256 /* New descriptors get the lowest free numbers, and few are inherited. */
-
 /* libcurl 7.88 wakes itself through a pair of sockets, and has no option that keeps them from the
- * programs that this one runs. */
-static void keep_own_sockets(void)
+ * programs that this one runs. They get the lowest free numbers, unless another thread is faster.
+ */
+static CURLM *open_multi(void)
 {
-    for (int fd = STDERR_FILENO + 1; fd < OWN_FD_MAX; fd++) {
-        struct ucred peer;
-        socklen_t n = sizeof peer;
-        if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &n) == 0 && peer.pid == getpid())
-            (void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-    }
+    int lowest[2];
+
+    if (pipe2(lowest, O_CLOEXEC) < 0)
+        return libcurl.multi_init();
+    close(lowest[0]);
+    close(lowest[1]);
+    CURLM *multi = libcurl.multi_init();
+    (void)fcntl(lowest[0], F_SETFD, FD_CLOEXEC);
+    (void)fcntl(lowest[1], F_SETFD, FD_CLOEXEC);
+    return multi;
 }
 
 int http_session_new(const struct http_session_conf *conf, struct http_session **ret, struct err *e)
@@ -34,8 +36,7 @@ int http_session_new(const struct http_session_conf *conf, struct http_session *
         return r;
     cleanup_http_session struct http_session *s = xcalloc(1, sizeof *s);
     s->conf = *conf;
-    s->multi = libcurl.multi_init();
-    keep_own_sockets();
+    s->multi = open_multi();
     if (conf->connect_to)
         s->connect_to = libcurl.slist_append(NULL, conf->connect_to);
     if (!s->multi || (conf->connect_to && !s->connect_to))
