@@ -77,6 +77,8 @@ def vault(folder):
         node = cluster.new(settings=tls + seal_block(service, "key"), listener="telemetry { unauthenticated_metrics_access = true }").start()
         node.root_token = node.put("sys/init", recovery_shares=1, recovery_threshold=1).json["root_token"]
         wait_unsealed(node)
+        node.put("sys/mounts/terraform", type="terraform-state")
+        node.put("terraform/config", quota_bytes=1000)
 
         def scrape():
             node.put("cubbyhole/k", a="b")
