@@ -60,6 +60,17 @@ static int ask_password(struct target_flags *c, struct err *e)
     return dup2(out, STDOUT_FILENO) < 0 ? err_set(e, -errno, "restore standard output") : 0;
 }
 
+/* If the word after the bare flag is the password, it would be printed as the name of a file, or
+ * looked up as that of a machine. */
+static int refuse_detached_password(char **argv, struct err *e)
+{
+    for (; argv[0] && argv[1]; argv++)
+        if (strcmp(argv[0], "--sudo-password") == 0 && argv[1][0] != '-')
+            return err_say(e, ERR_USAGE,
+                           "write --sudo-password=PASSWORD, or put the flag last to be asked");
+    return 0;
+}
+
 static void erase_password_argument(char **argv, const char *password)
 {
     for (; *argv; argv++) {
@@ -79,7 +90,7 @@ int target_flags_read_password(struct target_flags *c, char **argv, struct err *
     else if (c->sudo_password && *c->sudo_password)
         erase_password_argument(argv, c->sudo_password);
     else if (c->sudo_password)
-        r = ask_password(c, e);
+        r = refuse_detached_password(argv, e) ?: ask_password(c, e);
     else if (c->sudo && variable && *variable)
         c->sudo_password = xstrdup(variable);
     if (variable) {

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 
 import pytest
 
@@ -130,6 +131,12 @@ def test_a_password_that_cannot_be_used_is_refused(check, flags, reason):
     check.write("two", "a\nb\n")
     done = check.run("detect", *flags.split())
     assert done.returncode == 1 and reason in done.stderr
+
+
+@pytest.mark.parametrize("name, words", [("stead-drill", ["run"]), ("stead-drill", ["status"]), ("stead-apply", [])])
+def test_a_password_after_a_space_is_not_taken_for_a_file_or_machine(name, words):
+    done = subprocess.run([program(name), *words, "--sudo-password", "hunter2"], input="", capture_output=True, text=True, check=False)
+    assert done.returncode and "--sudo-password=PASSWORD" in done.stderr and "hunter2" not in done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("mode, warned", [(0o644, True), (0o640, False)])
