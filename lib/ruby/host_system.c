@@ -36,7 +36,7 @@ static mrb_value stead_read_file(mrb_state *mrb, mrb_value self)
 
 /* A regular file is replaced at once and keeps its mode, so that a reader never sees a part of it.
  * Anything else, such as /dev/stdout or a symbolic link, is written through. */
-static int write_file(const char *path, struct slice content)
+static int write_file(const char *path, struct slice content, mode_t mode)
 {
     mode_t mask = umask(0);
     cleanup_close int fd = -1;
@@ -44,27 +44,29 @@ static int write_file(const char *path, struct slice content)
 
     umask(mask);
     if (lstat(path, &st) < 0)
-        return errno == ENOENT ? file_write(AT_FDCWD, path, content, 0666 & ~mask) : -errno;
+        return errno == ENOENT ? file_write(AT_FDCWD, path, content, mode & ~mask) : -errno;
     if (S_ISREG(st.st_mode))
         return file_write(AT_FDCWD, path, content, st.st_mode & 0777);
     fd = open(path, O_WRONLY | O_TRUNC | O_CLOEXEC);
     return fd < 0 ? -errno : file_write_fd(fd, content);
 }
 
-/* Stead.write_file(path, content) makes missing directories. The path "-" is standard output. */
+/* Stead.write_file(path, content, mode = 0666) makes missing directories. The mode is that of a
+ * new file, before the umask. The path "-" is standard output. */
 static mrb_value stead_write_file(mrb_state *mrb, mrb_value self)
 {
     const char *path, *slash;
     mrb_value content;
+    mrb_int mode = 0666;
     int r = 0;
 
-    mrb_get_args(mrb, "zS", &path, &content);
+    mrb_get_args(mrb, "zS|i", &path, &content, &mode);
     slash = strrchr(path, '/');
     if (slash && slash > path)
         r = file_make_dirs(AT_FDCWD, mrb_string_cstr(mrb, mrb_str_new(mrb, path, slash - path)),
                            0777);
     if (r == 0)
-        r = strcmp(path, "-") ? write_file(path, host_slice(content))
+        r = strcmp(path, "-") ? write_file(path, host_slice(content), (mode_t)mode)
                               : file_write_fd(STDOUT_FILENO, host_slice(content));
     if (r < 0)
         raise_errno(mrb, r, "write", strcmp(path, "-") ? path : "to standard output");

@@ -98,16 +98,14 @@ module Stead
       name == 'cli' ? CliReporter.new(color?(path)) : Stead.const_get(REPORTERS[name]).new
     end
 
-    # A timer's reports quote what only root can read. The unit cannot set the umask, since an exporter has to read the metrics.
+    # A timer's reports quote what only root can read. An exporter has to list the directory and read the metrics, so no umask will do.
     def write(reporter, path, outcomes)
-      mask = File.umask(File.umask | 0o066) if ENV['STEAD_CHECK_UNIT'] && !reporter.is_a?(PrometheusReporter)
-      Stead.write_file(path, reporter.render(outcomes))
+      secret = ENV['STEAD_CHECK_UNIT'] && !reporter.is_a?(PrometheusReporter)
+      Stead.write_file(path, reporter.render(outcomes), secret ? 0o600 : 0o666)
       true
     rescue FileError => e
       Main.complain(e.message)
       false
-    ensure
-      File.umask(mask) if mask
     end
 
     def color?(path)
