@@ -333,12 +333,12 @@ link_check() {
     [ $# = 0 ] || [ $own != $# ] || fail 'the peers are addresses of the machine itself, so no packet would be selected'
     printf '%s\n' "${client%%[ %]*}" "${port##* }" "$ports" "$@"
 }
+family() { case $1 in *:*) echo ip6 ;; *) echo ip ;; esac; }
 # Prints a table that applies the rules $1 to the packets that link_check's words select. Neighbor discovery stays open, and so does
 # MLD, without which a switch would stop passing that on.
 link_table() {
     rules=$1 client=$2 port=$3 ports=$4
     shift 4
-    family() { case $1 in *:*) echo ip6 ;; *) echo ip ;; esac; }
     chain() {
         echo "chain $1 { type filter hook $1 priority -350; $2 lo accept"
         echo 'icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert, nd-router-solicit, nd-router-advert } accept'
@@ -370,17 +370,20 @@ link_has_dropped() {
 }
 link_restore() { nft "add table inet $0; delete table inet $0"; }
 
-# Loss. Its words are the share in 10,000, and then those of a link. Without peers, a forwarded packet, such as a pod's, is
+# Loss. Its words are the share in 10,000, and then those of a link. A forwarded packet, such as a pod's, may be
 # selected both when it arrives and when it leaves. It must run the risk only once.
 loss_rule() {
-    [ $# -gt 4 ] || echo 'meta oif != 0 fib saddr type != local accept'
-    echo "numgen random mod 10000 <= $(($1 - 1)) counter drop"
+    share=$1 forwarded='meta oif != 0 fib saddr type != local'
+    shift 4
+    [ $# != 0 ] || echo "$forwarded accept"
+    for peer; do echo "$(family "$peer") saddr $peer $forwarded accept"; done
+    echo "numgen random mod 10000 <= $((share - 1)) counter drop"
 }
 loss_check() {
     echo "$1"
     shift
     link_check "$@"
-    why=$(link_table "$(loss_rule 1)" none none all | nft -c -f - 2>&1) || fail "loss needs the kernel modules nft_numgen and nft_fib_inet: $why"
+    why=$(link_table "$(loss_rule 1 none none all)" none none all | nft -c -f - 2>&1) || fail "loss needs the kernel modules nft_numgen and nft_fib_inet: $why"
 }
 loss_begin() { rule=$(loss_rule "$@"); shift; link_table "$rule" "$@" | nft -f -; }
 

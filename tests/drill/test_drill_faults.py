@@ -73,7 +73,8 @@ def test_status_shows_a_fault_and_undo_ends_it(box):
 def test_a_failed_undo_is_loud_and_stays_on_the_machine(box):
     box.sh("mkdir /var/lib/disk && mount -t tmpfs -o size=1m none /var/lib/disk")
     method = fault("fill-disk", machine="local://", path="/var/lib/disk"), shell("spoil", "mount -o remount,ro /var/lib/disk")
-    assert "IS NOT UNDONE on local://" in box.run(experiment(*method, **HERE), status=4)
+    said = box.run(experiment(*method, **HERE), status=4)
+    assert "IS NOT UNDONE on local://" in said and "stead drill status local://" in said and "status" not in said.splitlines()[-1]
     assert states(box) == ["undo-failed"] and "Read-only file system" in box.call("status", status=4)
     box.sh("mount -o remount,rw /var/lib/disk")
     assert "undone" in box.call("undo") and box.sh("ls -A /var/lib/disk").stdout == ""
@@ -212,7 +213,7 @@ def test_loss_drops_its_share_of_the_selected_packets(box):
 
 
 @needs_nft
-@pytest.mark.parametrize("peers", [{}, {"peers": "10.9.0.2"}])
+@pytest.mark.parametrize("peers", [{}, {"peers": "10.9.0.2"}, {"peers": "10.8.0.2"}, {"peers": ["10.8.0.2", "10.9.0.2", "fd09::2"]}])
 def test_a_forwarded_packet_runs_the_risk_of_loss_once(box, peers):
     add_link(box)
     box.sh("""echo 1 >/proc/sys/net/ipv4/ip_forward; ip netns add pod; ip link add pod up type veth peer name eth netns pod

@@ -4,7 +4,7 @@
 
 /* clang-format off */
 static const struct outcome outcomes[] = {
-    [FOUND_UNDO_FAILED]   = {"undo-failed",   EXIT_UNDO_FAILED, false, "A FAULT IS NOT UNDONE. Look at it with 'stead drill status'."},
+    [FOUND_UNDO_FAILED]   = {"undo-failed",   EXIT_UNDO_FAILED, false, "A FAULT IS NOT UNDONE. Its error says why."},
     [FOUND_UNHEALTHY]     = {"unhealthy",     EXIT_NOT_PASSED,  false, "The steady state was not met beforehand, so the method was left out."},
     [FOUND_DEVIATED]      = {"deviated",      EXIT_NOT_PASSED,  false, "The steady state has deviated, which may show a weakness."},
     [FOUND_INTERRUPTED]   = {"interrupted",   EXIT_NOT_PASSED,  false, "The drill was interrupted."},
