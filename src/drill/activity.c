@@ -115,10 +115,11 @@ static void run_activity(struct drill *d, const struct activity *act, const char
     entry = journal_add(&d->journal, where, record);
     r = perform(d, &a, act, &kept, record, &output, &e);
     const bool failed = r < 0 || !is_success(&a, act, output, &e);
-    if (failed && act->is_action) {
-        d->action_failed = true;
-    } else if (failed && act->must_succeed) {
-        d->probe_failed = true;
+    if (failed && act->must_succeed) {
+        if (act->is_action)
+            d->action_failed = true;
+        else if (d->conf->dry == DRY_NONE) /* It may expect the effect of what was left out. */
+            d->probe_failed = true;
         json_set_cstr(record, "tolerance_met", json_bool(&kept, false));
     }
     if (r < 0 || (failed && act->must_succeed)) {

@@ -66,6 +66,16 @@ def test_a_probe_outside_the_hypothesis_has_to_meet_its_own_tolerance(drill, pla
     assert any(text in drill.read("draft.md") for text in ("(**not met** after", "(failed after")) == (outcome != "passed")
 
 
+def test_a_dry_run_does_not_fail_at_a_probe_that_expects_the_outage(drill):
+    drill.run(experiment(shell("break", "touch broken"), probe("test -e broken")), "--dry=actions")
+    assert drill.journal["stead"]["outcome"] == "dry-run"
+
+
+def test_the_timeline_marks_the_action_that_has_failed_the_drill(drill):
+    drill.run(experiment(shell("break", "exit 3")), "--postmortem=draft.md", status=1)
+    assert "break (**not met** after" in drill.read("draft.md")
+
+
 def test_the_steady_state_has_to_be_met_after_the_rollbacks(drill):
     spoils = experiment(probes=[probe("test ! -e broken")], rollbacks=[shell("spoil", "touch broken")])
     drill.run(spoils, "--recovery-timeout=0.1", "--metrics=m.prom", "--postmortem=draft.md", status=1)
