@@ -131,3 +131,9 @@ class Relay:
             self._listener.shutdown(socket.SHUT_RDWR)
         for s in self._sockets:
             s.close()
+
+
+def stored_bytes(etcd):
+    """The size of vault's log and snapshot, without etcd's history."""
+    listed = etcd.api.Range(key=b"/vault/", range_end=b"/vault0", keys_only=True)
+    return sum(len(etcd.api.Range(key=kv.key, revision=listed.header.revision).kvs[0].value) for kv in listed.kvs)

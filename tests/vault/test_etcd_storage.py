@@ -15,7 +15,7 @@ from harness.ports import free_port
 from harness.server import Server, peer_binary
 from harness.transit_seal import seal_block, serve_keys
 from harness.vault import vault_binary
-from harness.vault_nodes import active, etcd_block
+from harness.vault_nodes import active, etcd_block, stored_bytes
 from harness.wait import until
 
 
@@ -159,6 +159,17 @@ def test_large_batches_and_snapshots_reach_old_and_new_nodes(etcd, join):
         assert {path: leader.client.read(path).data["v"] for path in values} == values
         leader.stop()
         rest.remove(leader)
+
+
+@pytest.mark.slow
+def test_deleted_data_leaves_etcd_without_further_writes(etcd, join):
+    node = join()
+    for i in range(4):
+        put(node, f"kv/{i}", v="x" * 3_000_000)
+    until(lambda: "/vault/state/snapshot" in names(etcd, "state"))
+    for i in range(4):
+        node.client.must(node.client.delete(f"kv/{i}"))
+    until(lambda: stored_bytes(etcd) < 5_000_000)
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 /*
  * compaction: when the active node replaces the log by a snapshot. That is once the entries weigh
- * as much as the last snapshot, so the cost of a write does not grow with the store.
+ * as much as the last snapshot, so the cost of a write does not grow with the store. It is earlier
+ * if the store has shrunk, since a full etcd may admit no further entries.
  */
 #include "base/log.h"
 #include "vault/cluster/etcd_internal.h"
@@ -17,11 +18,23 @@ void compaction_count(struct etcd_node *n, uint64_t bytes)
         cluster_wake(&n->cluster);
 }
 
+static uint64_t due_weight(uint64_t snapshot_bytes, uint64_t store_bytes)
+{
+    const uint64_t total_max = 2 * store_bytes + WEIGHT_MIN; /* For the snapshot and the entries. */
+    const uint64_t usual = MAX(snapshot_bytes, (uint64_t)WEIGHT_MIN);
+
+    if (store_bytes == 0) /* The store could not be measured. */
+        return usual;
+    return snapshot_bytes < total_max ? MIN(usual, total_max - snapshot_bytes) : 0;
+}
+
 void compaction_observe(struct etcd_node *n, const struct etcd_state *state)
 {
     struct compaction *k = &n->compaction;
+    struct store_stats stats;
 
-    atomic_store(&k->due_weight, MAX(state->snapshot.bytes, (uint64_t)WEIGHT_MIN));
+    store_stats(n->cluster.store, &stats);
+    atomic_store(&k->due_weight, due_weight(state->snapshot.bytes, stats.used_bytes));
     if (k->started || k->snapshot_revision == state->snapshot_revision)
         return;
     k->snapshot_revision = state->snapshot_revision;
