@@ -7,6 +7,7 @@ import pytest
 from harness.server import Server
 from harness.tfstate import Backend, login, set_up, state_text, submit
 from harness.vault import b64
+from harness.vault_nodes import stored_bytes
 from harness.wait import until
 
 NOISE_BYTES = 300_000
@@ -143,7 +144,9 @@ def test_an_endless_apply_leaves_room_in_etcd(join, max_versions):
         assert response.status == 507 and "compact etcd" in response.errors[0]
         assert endless.unlock().status == 200 and login(vault, "ann", "developer")
         c.must(c.write("kv/a", x=1))
-        assert etcd.api.Status().dbSizeInUse < 0.86 * quota
+        assert etcd.api.Status().dbSizeInUse < 0.875 * quota  # vault's reserve begins there.
         c.must(c.write("terraform/prune", keep_versions=1))
+        until(lambda: stored_bytes(etcd) < quota / 5)
         etcd.api.Compact(revision=etcd.api.Status().header.revision, physical=True)
+        until(lambda: etcd.api.Status().dbSizeInUse < quota / 2)  # The figure moves when etcd commits its backend.
         endless.apply(state())

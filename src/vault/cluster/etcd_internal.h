@@ -23,10 +23,11 @@ struct compaction {
 struct etcd_node {
     struct cluster cluster;
     const struct etcd_storage_conf *conf;
-    struct etcd writer;      /* Of whichever thread commits. */
-    struct etcd_space space; /* The same. */
-    struct etcd reader;      /* Of the election thread, for the log. */
-    struct etcd keeper;      /* Of the election thread, for everything else. Its calls are short. */
+    struct etcd writer;              /* Of whichever thread commits. */
+    struct etcd_space space;         /* The same. */
+    _Atomic uint64_t reported_bytes; /* etcd's figure behind the log's used_bytes. */
+    struct etcd reader;              /* Of the election thread, for the log. */
+    struct etcd keeper; /* Of the election thread, for everything else. Its calls are short. */
     struct compaction compaction;
     pthread_t thread;
     bool has_thread, was_locked;

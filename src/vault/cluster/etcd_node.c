@@ -70,7 +70,7 @@ static uint64_t with_snapshot(struct cluster *c, uint64_t bytes)
 
 static int measure(struct store_log *log)
 {
-    const struct etcd_node *n = etcd_node_of(container_of(log, struct cluster, log));
+    struct etcd_node *n = etcd_node_of(container_of(log, struct cluster, log));
     uint64_t used_bytes = 0, quota_bytes = 0;
     struct etcd etcd = {0};
     struct err e = {0};
@@ -82,7 +82,9 @@ static int measure(struct store_log *log)
     etcd_close(&etcd);
     if (is_away)
         return ERR_UNAVAILABLE;
-    log->used_bytes = used_bytes;
+    /* Until etcd commits its backend, its figure lacks the writes that the estimate has. */
+    if (atomic_exchange(&n->reported_bytes, used_bytes) != used_bytes)
+        log->used_bytes = used_bytes;
     log->quota_bytes = quota_bytes;
     return 0;
 }
@@ -106,6 +108,7 @@ static int append(struct store_log *log, const struct batch *b, bool without_lea
     int r = etcd_log_append(&n->writer, b, lock_revision, patience_ns, &e);
     if (r == 0) {
         etcd_space_count(&n->space, &n->writer, b->changes.n);
+        n->reported_bytes = n->space.reported_bytes;
         log->used_bytes = n->space.reported_bytes + n->space.written_bytes;
         log->quota_bytes = n->space.quota_bytes;
         compaction_count(n, b->changes.n);
