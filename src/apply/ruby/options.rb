@@ -24,7 +24,9 @@ module Stead
           raise Failure, "--#{flag} does not go with --#{other}" if options[flag] && other
         end
         # The profile's name stays in the arguments, and goes into reports.
-        raise Failure, "--profile: put a URL with credentials or a query into a local profile's 'depends'" if %r{://.*[@?]}.match?(flags['profile'])
+        if %r{://.*[@?]}.match?(flags['profile'])
+          raise Failure, "--profile: put a URL with credentials or a query into a local profile's 'depends'"
+        end
 
         %w[manifest hiera_config config catalog].each { |flag| options[flag] &&= existing(options[flag]) }
         %w[tags skip_tags].each { |flag| options[flag] = options[flag].map { |tag| checked_name(tag.strip.downcase, "--#{flag}") } }

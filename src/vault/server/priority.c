@@ -71,12 +71,12 @@ enum write_priority request_priority(const struct request *rq)
     return engine->auth && rq->op != OP_CREATE ? WRITE_ESSENTIAL : WRITE_DATA;
 }
 
-#define MACHINE_DAILY_BYTES                                                                        \
-    (8U << 20)                /* That is a login a minute. A fleet's etcd keeps a day's writes. */
-#define MACHINE_BUCKETS 16384 /* Of 1000 machines, few share a bucket. */
-#define ENTRY_BYTES     1024  /* The least that a write counts for. */
-#define POD_LOGIN_PART  8 /* All pods of a service account share a bucket, so a login counts less. \
-                           */
+/* That is a login a minute. A fleet's etcd keeps a day's writes. */
+#define MACHINE_DAILY_BYTES (8U << 20)
+#define MACHINE_BUCKETS     16384 /* Of 1000 machines, few share a bucket. */
+#define ENTRY_BYTES         1024  /* The least that a write counts for. */
+/* All pods of a service account share a bucket, so a login counts less. */
+#define POD_LOGIN_PART 8
 
 /* A fleet gives these policies to the tokens of its machines and pods. Returns by what their writes
  * are divided before they count, or 0 for a token without a limit. */

@@ -33,7 +33,10 @@ class Tempfile < File
   # Its empty line says that it is ready.
   CLEANER = "trap '' HUP INT QUIT TERM; echo; sort -z | xargs -0 rm -f --".freeze
 
-  def self.remove_at_exit(path) = (@cleaner ||= IO.popen(CLEANER, 'r+').tap { |pipe| pipe.sysread(1) }).syswrite("#{File.expand_path(path)}\0")
+  def self.remove_at_exit(path)
+    @cleaner ||= IO.popen(CLEANER, 'r+').tap { |pipe| pipe.sysread(1) }
+    @cleaner.syswrite("#{File.expand_path(path)}\0")
+  end
 
   def self.create(name = '', directory = nil)
     file = new(name, directory, keep: !block_given?)
