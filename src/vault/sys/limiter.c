@@ -44,6 +44,7 @@ struct limit_verdict limiter_take(struct limiter *l, uint64_t caller, const stru
     struct bucket *b = find(l, caller, now_ns);
 
     assert(limit->rate && limit->interval_ns);
+    now_ns = MAX(now_ns, b->began_ns);
     if (b->blocked_until_ns > now_ns)
         return (struct limit_verdict){.wait_ns = b->blocked_until_ns - now_ns};
     if (b->blocked_until_ns || now_ns - b->began_ns >= limit->interval_ns)

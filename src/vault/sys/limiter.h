@@ -33,7 +33,7 @@ struct limit_verdict {
 struct limiter;
 struct limiter *limiter_new(void);
 void limiter_free(struct limiter *l);
-/* Not for two threads at once. now_ns never goes back. */
+/* Not for two threads at once. now_ns may go back, as when a thread has waited for a lock. */
 struct limit_verdict limiter_take(struct limiter *l, uint64_t caller, const struct limit *limit,
                                   uint64_t now_ns);
 

@@ -37,6 +37,15 @@ static void the_rate_is_allowed_and_no_more(void **state)
     assert_int_equal(v.wait_ns, NS_PER_S * 3 / 4);
 }
 
+static void a_call_that_was_overtaken_does_not_reset_the_count(void **state)
+{
+    struct limit limit = {.rate = 1, .interval_ns = NS_PER_S};
+
+    assert_true(limiter_take(*state, CALLER, &limit, 2).allowed);
+    assert_false(limiter_take(*state, CALLER, &limit, 1).allowed);
+    assert_false(limiter_take(*state, CALLER, &limit, 3).allowed);
+}
+
 static void the_next_interval_begins_anew(void **state)
 {
     struct limit limit = {.rate = 1, .interval_ns = NS_PER_S};
@@ -87,6 +96,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_rate_is_allowed_and_no_more, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_call_that_was_overtaken_does_not_reset_the_count, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(the_next_interval_begins_anew, set_up, tear_down),
         cmocka_unit_test_setup_teardown(callers_do_not_share, set_up, tear_down),
         cmocka_unit_test_setup_teardown(who_is_blocked_waits_for_the_end_of_it, set_up, tear_down),
