@@ -4,10 +4,12 @@ import re
 
 import pytest
 
+from harness.api import ROOT
 from harness.apply import catalog, needs_puppet, resource
 from harness.fleet import Fleet
 from harness.fleet_pods import add_image
 from harness.machines import Machines
+from harness.packaged import blocks
 
 pytestmark = pytest.mark.slow
 
@@ -20,6 +22,7 @@ def fleet():
         made.join("worker", w)
         for machine in a, w:
             machine.start_sshd()
+        add_image(w)
         yield made, a, w
 
 
@@ -71,10 +74,30 @@ def test_services(fleet):
     assert w.sh("readlink /etc/systemd/system/stead-confd.service") == "/dev/null"
 
 
+def test_a_service_between_two_restarts_is_stopped_but_not_a_running_job(fleet):
+    _, a, w = fleet
+    w.sh("systemd-run -u crashing -p Restart=always -p RestartSec=1h false; systemd-run -u job --no-block -p Type=oneshot sleep 1h")
+    w.until("systemctl show -p SubState crashing | grep auto-restart")
+    converge(a, resource("Service[crashing]", ensure="stopped"), resource("Service[job]", ensure="stopped"))
+    assert w.sh("systemctl is-active job crashing || true").split() in (["activating", "inactive"], ["activating", "failed"])
+
+
+@needs_puppet
+def test_the_guides_manifests(fleet, apply):
+    made, a, w = fleet
+    first, _, secrets = blocks(ROOT / "docs/guides/apply.md", "puppet")  # The second needs modules from elsewhere.
+    assert "tokens.conf" in apply.manifest(first, "--noop --show_diff")
+    made.vault(a, "kv put secret/shop key=a-key password=a-password")
+    a.sh("cat >~/.vault-token", stdin=made.root_token)
+    a.sh("cat >/srv/guide.pp", stdin=re.sub("'docker://.*'", "'example.com/web', arguments => ['--', 'sleep', '1000']", secrets))
+    a.sh("stead apply /srv/guide.pp --fleet=w", status=2)
+    assert w.sh("echo $(cat /etc/shop.key) $(cat /etc/stead/pods/shop.secrets/files/password)") == "a-key a-password"
+    a.sh("stead etcdctl del --prefix /stead/apply/reports/guide/")
+
+
 @needs_puppet
 def test_a_timer_runs_a_pod_with_a_secret_and_status_shows_drift(fleet):
     made, a, w = fleet
-    add_image(w)
     a.sh("cat >/srv/site.pp", stdin=r"""if $facts['stead']['role'] == 'worker' { stead::pod { 'shop':
         image => 'example.com/web', options => ['--net=none'], secrets => { 'key' => ['secret/shop', 'key'] },
         arguments => ['--user=1000', '--', 'sh', '-c', 'read k </run/secrets/key; echo "has $k"; exec /busybox sleep 1000'] } }

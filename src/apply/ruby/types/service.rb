@@ -11,7 +11,7 @@ module Stead
     def sync
       wanted = STATES[self['ensure']] unless Target.offline
       if wanted
-        current = running? ? 'running' : 'stopped'
+        current = running? || (wanted == 'stopped' && in_transition?) ? 'running' : 'stopped'
         correct('ensure', current, wanted) { control(wanted == 'running' ? 'start' : 'stop') }
         @started = wanted == 'running' && current != wanted
       end
@@ -43,6 +43,14 @@ module Stead
 
       result = Target.ask('systemctl', 'is-active', '--', name)
       result.stdout.empty? ? raise(Failure, "systemctl cannot tell its state:\n#{result.output}") : result.status.zero?
+    end
+
+    # A service that keeps crashing is seldom active, yet systemd starts it again. A job is "activating" while it works, and may finish.
+    def in_transition?
+      return false if self['status'] || !systemd?
+
+      properties = Target.ask('systemctl', 'show', '--property=ActiveState,Type', '--', name).stdout
+      properties.match?(/^ActiveState=(de)?activating$/) && !properties.include?('Type=oneshot')
     end
 
     def script_running?
