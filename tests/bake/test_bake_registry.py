@@ -1,11 +1,15 @@
 """Builds into a registry, and what rkt and the real cosign make of them."""
 import json
 import os
+import re
 import subprocess
 
 import pytest
 
+from harness.api import ROOT
+from harness.apply import needs_puppet
 from harness.bake import project, vault  # noqa: F401
+from harness.packaged import blocks
 from harness.registry import real_registry
 from harness.ring import program
 from harness.rkt import Rkt
@@ -29,6 +33,22 @@ def test_rkt_trusts_what_is_published(project, host):
     with Rkt() as rkt:
         rkt("trust", "--skip-fingerprint-review", f"--prefix={host}", project.dir / "key.pub")
         assert "hello" in rkt("run", "--net=none", "--insecure-options=http", f"docker://{host}/team/app:1-1").out
+
+
+@pytest.mark.slow
+@needs_puppet
+def test_the_guides_file_is_published_and_verified(project, host):
+    guide = ROOT / "docs/guides/bake.md"
+    base = json.loads((project.dir / "app.yaml").read_text())["input"]  # The guide's own would need a mirror.
+    project.write("app.yaml", re.sub("input: .*", f"input: {json.dumps(base)}", blocks(guide, "yaml")[0]).replace("registry.example.com", host))
+    project.write("web.pp", "file { '/motd': content => 'hello' }")
+    project.write("web.rb", "describe(file('/motd')) { its('content') { should eq 'hello' } }")
+    assert project.bake().startswith(f"published {host}/team/web:1.0-1@")
+    export_key = blocks(guide, "sh")[-1].splitlines()[0]
+    subprocess.run(export_key.replace("stead vault", str(program("vault"))), shell=True, cwd=project.dir, env=project.env, check=True)
+    with Rkt() as rkt:
+        rkt("trust", "--skip-fingerprint-review", f"--prefix={host}/team", project.dir / "images.pub")
+        rkt("fetch", "--insecure-options=http", f"docker://{host}/team/web:1.0-1")
 
 
 @pytest.mark.slow

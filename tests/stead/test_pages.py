@@ -26,6 +26,10 @@ def guides_without_a_test():
     return [page for page in guides if not any(f'"{page}"' in text for text in tests)]
 
 
+def test_every_guide_has_a_test_or_commands_to_type():
+    assert [page for page in guides_without_a_test() if not steps_of(ROOT / page)] == []
+
+
 @pytest.mark.slow
 @types_a_page
 @pytest.mark.parametrize("page,section", [
