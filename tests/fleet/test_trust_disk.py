@@ -75,10 +75,14 @@ def test_a_converted_machine_is_pinned_to_its_volume(site):
     boot_with(w, b"first")
     wait_ready(w)
     first = w.volume
-    for volume, encrypted, reason in (b"constant", False, "not encrypted"), (b"second", True, "another one"):
-        boot_with(w, volume, encrypted)
-        a.until(f"(stead status || true) | grep 'record has the volume {first[:12]}.* {reason}'")
-        assert pinned(site, "w") == first
+    # An agent that starts challenges at once, so its vote has the first reason before the second arises.
+    a.sh("systemctl stop stead-fleet")
+    boot_with(w, b"constant", encrypted=False)
+    a.sh("systemctl start stead-fleet")
+    a.until(f"(stead status || true) | grep 'server a: .*record has the volume {first[:12]}.* not encrypted'")
+    boot_with(w, b"second")
+    a.until(f"(stead status || true) | grep 'record has the volume {first[:12]}.* another one'")
+    assert pinned(site, "w") == first
 
 
 def test_the_policys_volume_replaces_the_pinned_one(site):

@@ -39,10 +39,10 @@ struct target {
     struct challenge *running; /* It may be NULL. */
     char *reason;              /* Why the last challenge has failed, or NULL. */
     uint64_t ended_ms;         /* When that ended. */
-    bool responded;     /* The machine has responded to it, so the reason is worth storing. */
-    uint64_t voted_ms;  /* When this server last tried to store a vote. */
-    int64_t quoted_s;   /* The record's tpm.last_s when it began. */
-    uint64_t listed_ms; /* When a step last found the machine in the roster. */
+    bool responded;          /* The machine has responded to it, so the reason is worth storing. */
+    uint64_t next_reason_ms; /* Until then, this server keeps the reason of an unchanged vote. */
+    int64_t quoted_s;        /* The record's tpm.last_s when it began. */
+    uint64_t listed_ms;      /* When a step last found the machine in the roster. */
     int64_t epoch;
     unsigned pending; /* It has a bit for each enforcer that has yet to run in that epoch. */
 };
@@ -266,7 +266,7 @@ static bool has_new_reason(const struct pass *p, const struct target *t, const s
                            enum verdict vote)
 {
     return vote >= VERDICT_SILENT && vote == t->seen.last && t->responded &&
-           p->now_ms - t->voted_ms >= p->times.period_ms &&
+           p->now_ms >= t->next_reason_ms &&
            !machine_vote_has_reason(&p->f->a, m, p->f->self.name, t->reason);
 }
 
@@ -277,7 +277,8 @@ static int act(const struct pass *p, struct target *t, const struct machine *m, 
     const enum verdict vote =
         is_judge(p, m) ? verdict_next_vote(&t->seen, &p->times, stored) : VERDICT_PASSED;
     if (vote != stored || has_new_reason(p, t, m, vote)) {
-        t->voted_ms = p->now_ms;
+        if (vote == stored)
+            t->next_reason_ms = p->now_ms + p->times.period_ms;
         return store_vote(p, *m, vote, t->reason, e);
     }
     const enum logins logins = verdict_next_logins(&p->survey, &p->times, &p->tally, m);
