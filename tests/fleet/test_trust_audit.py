@@ -169,6 +169,7 @@ def test_a_laptop_finds_what_was_done_to_the_copies(site: Site, tmp_path: Path, 
 
 @pytest.mark.no_sanitizer(reason="its shadow memory exceeds the limit")
 def test_old_policies_do_not_stay_in_memory(site: Site, tmp_path: Path) -> None:
+    audit(site.b)  # Beside a run with sanitizers, this test runs alone.
     policy = json.loads(site.a.sh("cat policy"))
     policy["machines"] = [{"ek": f"{n:064x}"[::-1], "role": "worker"} for n in range(1000)]
     text = site.a.sh("cat >large; stead trust sign large --key key >&2; cat large", stdin=json.dumps(policy))
