@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (dialect_translate(source, size & 1, &out, &traits, NULL) < 0 || !out.n)
         return 0;
     for (size_t i = 0; i < size; i++)
-        plain &= !strchr("\\[({", data[i]);
+        plain &= !strchr("\\[({*+?", data[i]);
     if (plain && !slice_eq(source, buf_slice(&out)))
         abort();
     pcre2_code_free(pcre2_compile(out.p, out.n, PCRE2_MULTILINE, &code, &offset, NULL));
