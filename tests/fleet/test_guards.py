@@ -152,12 +152,13 @@ def test_a_slow_removal_leaves_a_replacement_its_users(site):
     key, count = "/stead/fleet/machines/slow", "stead etcdctl user list | grep -cF .slow. || true"
     users = [user.replace(".w.", ".slow.") for user in site.a.sh("stead etcdctl user list | grep -F .w.").split()]
     # The command is stopped soon after it has begun. The agent completes the removal, and a replacement is admitted.
+    # The command must not be stopped with the roster's lock, which the agent needs.
     site.a.sh(f"""stead etcdctl put {key} '{json.dumps(record)}'
         exec 3< <(exec stead etcdctl watch --rev 1 {key})
         watch=$!
         systemd-run --unit slow --remain-after-exit stead remove --force slow
         grep -qm1 '"removing":true' <&3
-        pid=$(cat /sys/fs/cgroup/system.slice/slow.service/cgroup.procs) && kill -STOP $pid || true
+        pid=$(cat /sys/fs/cgroup/system.slice/slow.service/cgroup.procs) && flock /run/stead-fleet/roster.lock sh -c "kill -STOP $pid" || true
         kill $watch""")
     site.a.until(f"test -z $(stead etcdctl get --keys-only {key})")
     site.a.sh(f"""stead etcdctl put {key} '{json.dumps({**record, "key": "2" * 64})}'
