@@ -50,7 +50,8 @@ module Stead
       return false if self['status'] || !systemd?
 
       properties = Target.ask('systemctl', 'show', '--property=ActiveState,Type', '--', name).stdout
-      properties.match?(/^ActiveState=(de)?activating$/) && !properties.include?('Type=oneshot')
+      # It may have become active since `running?` asked.
+      properties.match?(/^ActiveState=(active|activating|deactivating)$/) && !properties.include?('Type=oneshot')
     end
 
     def script_running?
