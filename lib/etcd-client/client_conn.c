@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/version.h"
 #include "io/lookup.h"
+#include "io/tls_validity.h"
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -239,12 +240,14 @@ static int greet(struct client *c, const struct endpoint *ep, uint64_t deadline_
     return 0;
 }
 
-/* 0, ERR_UNAVAILABLE, or ERR_DEADLINE: it was cut short. */
+/* 0, ERR_UNAVAILABLE, or ERR_DEADLINE: it was cut short or left out. */
 static int try_endpoint(struct client *c, uint64_t deadline_ns, struct err *e)
 {
     struct endpoint *ep = &c->endpoints[c->at];
-    int r = client_dial(ep, deadline_ns, &c->fd, e);
 
+    if (tls_awaits_renewal(c->tls_context, ep->tls_failed_ns, clock_mono_ns(&clock_system)))
+        return err_set(e, ERR_DEADLINE, "%s: " TLS_EXPIRED_TEXT, ep->authority);
+    int r = client_dial(ep, deadline_ns, &c->fd, e);
     c->tls_failed = false;
     if (r == 0)
         r = handshake(c, ep, deadline_ns, e);
@@ -253,7 +256,7 @@ static int try_endpoint(struct client *c, uint64_t deadline_ns, struct err *e)
     if (r < 0)
         client_conn_close(c, NULL);
     ep->pause_ns = c->tls_failed ? backoff_next(&tls_pause, ep->pause_ns) : 0;
-    ep->pause_end_ns = clock_mono_ns(&clock_system) + ep->pause_ns;
+    ep->tls_failed_ns = c->tls_failed ? clock_mono_ns(&clock_system) : 0;
     return r;
 }
 
@@ -278,7 +281,8 @@ int client_conn_open(struct client *c, uint64_t deadline_ns, struct err *e)
             /* The next call begins with the endpoints that this one had no time for. */
             if (known && now_ns >= deadline_ns)
                 return ERR_UNAVAILABLE;
-            if (again && now_ns < c->endpoints[c->at].pause_end_ns)
+            const struct endpoint *ep = &c->endpoints[c->at];
+            if (again && now_ns < ep->tls_failed_ns + ep->pause_ns)
                 continue;
             int r = try_endpoint(c, attempt_deadline(now_ns, deadline_ns, c->nendpoints - i), &why);
             if (r == 0)

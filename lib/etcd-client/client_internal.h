@@ -19,8 +19,8 @@ struct endpoint {
     char *authority;   /* host:port */
     char *server_name; /* that its certificate must have; NULL: host */
     bool tls;
-    uint64_t pause_ns;     /* It grows with each TLS failure in a row, and is otherwise 0. */
-    uint64_t pause_end_ns; /* monotonic */
+    uint64_t pause_ns;      /* It grows with each TLS failure in a row, and is otherwise 0. */
+    uint64_t tls_failed_ns; /* It is monotonic, and 0 unless the last attempt has failed at TLS. */
 };
 
 struct client {

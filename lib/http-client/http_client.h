@@ -32,6 +32,7 @@ struct http_client_conf {
     /* Connections to its family come from this IP address. It is borrowed, and may be NULL or "".
      */
     const char *source;
+    bool awaits_renewal; /* New connections fail at once while tls_awaits_renewal holds. */
 };
 #define HTTP_CLIENT_IDLE 16
 

@@ -259,6 +259,8 @@ static void got_encrypted(struct http_conn *c, struct slice in)
     struct err e = {0};
     int r = tls_conn_feed(c->tls, in, plain, &e);
 
+    if (r < 0)
+        c->client->tls_failed_ns = client_time_ns(c->client);
     if (!was_ready && tls_conn_ready(c->tls))
         c->since_ns = client_time_ns(c->client);
     if (plain->n)

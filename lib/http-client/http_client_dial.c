@@ -3,6 +3,8 @@
  */
 #include "http-client/http_client_internal.h"
 
+#include "io/tls_validity.h"
+
 #define OUTPUT_MAX (1024u * 1024 * 1024) /* what callers give as one body */
 
 static void try_address(struct http_conn *c);
@@ -135,8 +137,12 @@ static void connect_to_path(struct http_conn *c, struct slice name)
 void http_conn_open(struct http_call *call)
 {
     struct http_conn *c = conn_new(call);
+    const struct http_client *client = c->client;
 
-    if (c->client->conf.unix_socket)
+    if (c->is_tls && client->conf.awaits_renewal &&
+        tls_awaits_renewal(client->conf.tls, client->tls_failed_ns, client_time_ns(client)))
+        http_conn_fail(c, ERR_UNAVAILABLE, "", TLS_EXPIRED_TEXT);
+    else if (c->client->conf.unix_socket)
         connect_to_path(c, slice_str(c->client->conf.unix_socket));
     else if (c->is_unix)
         connect_to_path(c, call->to.authority);

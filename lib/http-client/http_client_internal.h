@@ -24,6 +24,7 @@ struct http_client {
     size_t nidle;
     uv_timer_t soon, sweep;
     size_t nhandles; /* the client's own */
+    uint64_t tls_failed_ns;
     bool stopping;
     void (*stopped)(void *ctx);
     void *stopped_ctx;

@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "io/lookup.h"
-#include "io/tls.h"
+#include "io/tls_validity.h"
 
 #define DIAL_NS     (2 * NS_PER_S) /* from connecting to the server's first frame: etcdctl's */
 #define DRAIN_NS    (2 * NS_PER_S) /* for the calls of a connection that takes no new ones */
@@ -33,6 +33,7 @@ struct grpc_link {
     struct list conns;         /* the present one, and those that drain or close */
     struct link_conn *present; /* NULL between two */
     size_t at, address;        /* which endpoint, and which of its addresses */
+    uint64_t tls_failed_ns;    /* 0 once a connection has been ready */
     uv_timer_t dial, tick;
     uv_idle_t flush;
     unsigned pending; /* its handles and connections */
@@ -180,6 +181,7 @@ static void take_plain(struct link_conn *c, struct slice in)
         retire(c, "the server is going away");
     } else if (!c->ready && l->present == c) {
         c->ready = true;
+        l->tls_failed_ns = 0;
         c->until_ns = UINT64_MAX;
         l->conf.on_change(l->conf.ctx, c->to, NULL);
     }
@@ -209,6 +211,8 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *bytes)
         in = buf_slice(&l->plain);
     if (in.n)
         take_plain(c, in);
+    if (r < 0 && !c->ready)
+        l->tls_failed_ns = now_ns(l);
     if (r != 0)
         conn_close(c, r < 0 ? e.msg : "the server has closed the connection");
     flush_soon(l);
@@ -279,8 +283,13 @@ static void on_lookup(void *ctx, struct addrinfo *found, const char *error)
 static void on_dial(uv_timer_t *t)
 {
     struct grpc_link *l = t->data;
-    struct link_conn *c = xcalloc(1, sizeof *c);
+    const bool begins_round = l->at == l->conf.first && !l->address;
 
+    if (begins_round && tls_awaits_renewal(l->conf.tls, l->tls_failed_ns, now_ns(l))) {
+        uv_timer_start(&l->dial, on_dial, TICK_MS, 0);
+        return;
+    }
+    struct link_conn *c = xcalloc(1, sizeof *c);
     c->link = l;
     c->to = &l->conf.endpoints[l->at];
     c->until_ns = UINT64_MAX;        /* the resolver has its own patience */

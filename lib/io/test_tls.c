@@ -7,7 +7,9 @@
 #include <sys/stat.h>
 
 #include "io/tls_internal.h"
+#include "base/clock.h"
 #include "io/tls_testing.h"
+#include "io/tls_validity.h"
 
 static int setup(void **state)
 {
@@ -465,6 +467,33 @@ static void reload_takes_new_files_and_keeps_old_on_error(void **state)
     wire_deinit(&w);
 }
 
+static void only_an_expired_certificate_with_unchanged_files_awaits_renewal(void **state)
+{
+    const struct tls_files files = {
+        .cert = path("old.crt"), .key = path("old.key"), .skip_verify = true};
+    const uint64_t failed_ns = 5, end_ns = failed_ns + TLS_EXPIRED_PAUSE_S * NS_PER_S;
+    const struct identity old = make("old", NULL, 77, NULL);
+    struct tls_context *c;
+    struct err e = {0};
+
+    assert_int_equal(tls_client_context(&files, &c, &e), 0);
+    assert_false(tls_awaits_renewal(c, failed_ns, failed_ns));
+    X509_gmtime_adj(X509_getm_notAfter(old.cert), -30);
+    X509_sign(old.cert, old.key, EVP_sha256());
+    BIO *file = BIO_new_file(path("old.crt"), "w");
+    assert_int_equal(PEM_write_bio_X509(file, old.cert), 1);
+    BIO_free(file);
+    assert_int_equal(tls_context_reload(c, &e), 0);
+    assert_true(tls_awaits_renewal(c, failed_ns, end_ns - 1));
+    assert_false(tls_awaits_renewal(c, failed_ns, end_ns));
+    assert_false(tls_awaits_renewal(c, 0, failed_ns));
+    assert_false(tls_awaits_renewal(NULL, failed_ns, failed_ns));
+    copy_file("second.crt", "old.crt");
+    assert_false(tls_awaits_renewal(c, failed_ns, failed_ns));
+    tls_context_free(c);
+    free_identity(old);
+}
+
 static void append_file(const char *from, const char *to)
 {
     cleanup_free char *command = xasprintf("cat %s >> %s", path(from), path(to));
@@ -639,6 +668,7 @@ int main(void)
         cmocka_unit_test(an_unknown_cipher_is_named),
         cmocka_unit_test(configuration_errors_name_the_file),
         cmocka_unit_test(reload_takes_new_files_and_keeps_old_on_error),
+        cmocka_unit_test(only_an_expired_certificate_with_unchanged_files_awaits_renewal),
         cmocka_unit_test(the_servers_chain_is_sent_whole),
         cmocka_unit_test(auto_tls_makes_a_certificate_once),
         cmocka_unit_test(garbage_is_an_error_with_words),

@@ -2,6 +2,7 @@
 
 #include <time.h>
 
+#include "base/clock.h"
 #include "io/tls_internal.h"
 
 /* A time that cannot be read counts as long past, because clients refuse such a certificate. */
@@ -31,4 +32,15 @@ void tls_validity_first(const struct tls_context *c, struct tls_validity *io_fir
     SSL_CTX_get0_chain_certs(c->ctx, &chain);
     for (int i = 0; i < sk_X509_num(chain); i++)
         take_if_earlier(sk_X509_value(chain, i), io_first);
+}
+
+bool tls_awaits_renewal(const struct tls_context *c, uint64_t failed_ns, uint64_t now_ns)
+{
+    struct tls_validity own = {0};
+
+    if (!failed_ns || now_ns >= failed_ns + TLS_EXPIRED_PAUSE_S * NS_PER_S)
+        return false;
+    tls_validity_first(c, &own);
+    const int64_t today_s = (int64_t)(clock_wall_ns(&clock_system) / NS_PER_S);
+    return own.expiry_s && own.expiry_s < today_s && !tls_context_stale(c);
 }

@@ -146,7 +146,8 @@ int peers_new(const struct peers_conf *conf, struct peers **ret, struct err *e)
     struct http_client_conf client = {.loop = conf->loop,
                                       .tls = conf->tls,
                                       .idle_ms = PEER_SILENCE_MS - 1000,
-                                      .source = conf->source};
+                                      .source = conf->source,
+                                      .awaits_renewal = true};
 
     if (access(conf->snap_dir, W_OK) < 0)
         return err_set(e, -errno, "write received snapshots to '%s'", conf->snap_dir);

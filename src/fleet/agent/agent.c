@@ -34,6 +34,8 @@ static const uint64_t period_ms[] = {[ROLE_WORKER] = 10000, [ROLE_SERVER] = 2000
 /* After a start, vault and etcd need a moment, so rounds that fail come four times as often at
  * first. A failure that lasts longer waits for a person. */
 #define HURRY_MS 60000
+/* With an expired certificate, a server's round consists of failing handshakes. */
+#define EXPIRED_PERIOD_MS 30000
 /* A server's rounds share their connections for this long, and then return to its own etcd. */
 #define REUSE_NS (30 * NS_PER_S)
 /* A server that is off costs a client this long, and is then passed over until it is back. */
@@ -133,9 +135,8 @@ struct round_job {
 /* An open connection would outlast its certificate, and let a server act on a wrong date. */
 static int reconcile_with_kept(struct round_job *job, struct fleet *f, struct err *e)
 {
-    const struct validity v = cert_client_validity(f);
-    const bool is_valid = v.not_before_s <= fleet_now_s() && fleet_now_s() < v.not_after_s;
-    const bool reuses = f->self.role == ROLE_SERVER && f->stage == STAGE_MEMBER && is_valid;
+    const bool reuses =
+        f->self.role == ROLE_SERVER && f->stage == STAGE_MEMBER && cert_client_is_current(f);
     struct connections *c = connections_lend(take_ptr(&job->agent->kept), f, reuses ? REUSE_NS : 0);
     const int r = reconcile(f, &job->confirmed, e);
 
@@ -222,16 +223,37 @@ static void add_round(struct agent *agent, bool first)
     struct round_job *job = xmalloc(sizeof *job);
 
     *job = (struct round_job){{run_round, round_done}, agent, first};
+    agent->round_ms = uv_now(&agent->loop);
     pool_add(agent->rounds, &job->work);
+}
+
+/* A certificate from `stead unseal`, or a corrected clock, ends the wait at once. */
+static bool waits_for_operator(struct agent *agent)
+{
+    const uint64_t now_ms = uv_now(&agent->loop);
+    cleanup_fleet struct fleet f;
+
+    fleet_init(&f);
+    if (agent->view.self.role != ROLE_SERVER || agent->last_result >= 0 ||
+        now_ms - agent->last_result_since_ms < HURRY_MS ||
+        now_ms - agent->round_ms >= EXPIRED_PERIOD_MS)
+        return false;
+    return !cert_client_is_current(&f);
 }
 
 static void start_round(uv_timer_t *timer)
 {
-    add_round(container_of(timer, struct agent, timer), false);
+    struct agent *agent = container_of(timer, struct agent, timer);
+
+    if (waits_for_operator(agent))
+        uv_timer_start(timer, start_round, period_ms[ROLE_SERVER], 0);
+    else
+        add_round(agent, false);
 }
 
 void agent_hurry(struct agent *agent)
 {
+    agent->round_ms = 0;
     if (uv_is_active((uv_handle_t *)&agent->timer))
         uv_timer_start(&agent->timer, start_round, 0, 0);
 }

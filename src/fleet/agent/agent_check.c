@@ -37,13 +37,6 @@ struct waiter {
     struct tcp_proxy_check *check;
 };
 
-static bool has_current_certificate(struct fleet *f)
-{
-    const struct validity v = cert_client_validity(f);
-
-    return v.not_before_s <= fleet_now_s() && v.not_after_s > fleet_now_s();
-}
-
 static enum member_condition condition_of(const Etcdserverpb__StatusResponse *status)
 {
     if (!status)
@@ -63,7 +56,7 @@ static enum pool_next probe(struct pool_job *work)
     struct err e = {0};
 
     fleet_init(&f);
-    const bool can_ask = has_current_certificate(&f);
+    const bool can_ask = cert_client_is_current(&f);
     const int r = can_ask ? etcd_examine(&f, p->address, &status, &e) : 0;
     p->condition = can_ask && r == 0 ? condition_of(status) : HEALTHY;
     p->failure.code = 0;

@@ -65,6 +65,7 @@ struct agent {
     struct connections *kept; /* What the last round has left open. Only a round uses it. */
     int last_result; /* The code with which the last round has ended, and since when they do. */
     uint64_t last_result_since_ms;
+    uint64_t round_ms; /* The loop's time when the last round began. */
     struct attester attester;
     uv_timer_t timer;
     struct err problem;    /* Of the last round. Its message is "" if there was none. */

@@ -486,3 +486,10 @@ int cert_remove_all(struct fleet *f, struct err *e)
     r = r ?: fleet_remove_file(KUBE_CA_FILE, e);
     return r ?: fleet_remove_file(MACHINE_FILE, e) ?: fleet_remove_file(CA_FILE, e);
 }
+
+bool cert_client_is_current(struct fleet *f)
+{
+    const struct validity v = cert_client_validity(f);
+
+    return v.not_before_s <= fleet_now_s() && fleet_now_s() < v.not_after_s;
+}

@@ -28,6 +28,8 @@ const char *cert_fingerprint(struct fleet *f, const X509 *cert);
 struct validity cert_validity(const X509 *cert);
 /* Returns the bounds of this machine's certificate for etcd, or zeros if it cannot be read. */
 struct validity cert_client_validity(struct fleet *f);
+/* Whether that certificate exists, and is valid by this machine's clock. */
+bool cert_client_is_current(struct fleet *f);
 
 /* Turns an object of certificate requests into one of certificates, both as PEM under the names of
  * their identities. */
