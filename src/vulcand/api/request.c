@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/duration.h"
 #include "crypto/digest.h"
+#include "vulcand/proxy/codec/forward.h"
 #include "vulcand/proxy/health.h"
 #include "wire/http/http_url.h"
 #include "wire/json/go_member.h"
@@ -115,20 +116,10 @@ const char *api_cross_site(const struct http_request *rq, bool listens_on_loopba
     return NULL;
 }
 
-/* Every vulcand adds some of these to each request, whatever its client and its settings say. */
 static bool is_forwarded(const struct http_request *rq)
 {
-    static const char *const fields[] = {"X-Forwarded-For",
-                                         "X-Forwarded-Host",
-                                         "X-Forwarded-Port",
-                                         "X-Forwarded-Proto",
-                                         "X-Real-Ip",
-                                         "Forwarded",
-                                         "Via"};
-
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        if (http_header_get(rq, fields[i]).p)
-            return true;
+    if (forward_has_passed_proxy(rq->headers, rq->nheaders))
+        return true;
     return slice_eq_str(http_header_get(rq, "User-Agent"), HEALTH_USER_AGENT);
 }
 

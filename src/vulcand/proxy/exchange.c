@@ -293,6 +293,8 @@ static bool step(struct exchange *x)
         client_failed(x, x->client->error);
         return false;
     }
+    if (x->phase == EXCHANGE_PROBING)
+        return exchange_await_probe(x);
     if (x->phase < EXCHANGE_MEASURING)
         return exchange_await_middleware(x);
     if (x->phase == EXCHANGE_BACKING_OFF)
@@ -317,6 +319,7 @@ static void finish(struct exchange *x)
 
     drop_server(x);
     exchange_end_wait(x);
+    exchange_free_probe(x);
     mirror_abort(&x->mirrors);
     gzip_free(x->gzip);
     if (x->is_dispatched)

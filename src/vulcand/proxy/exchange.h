@@ -11,6 +11,7 @@
  * two phases. Otherwise the phase only rises. */
 enum exchange_phase {
     EXCHANGE_READING_HEAD,
+    EXCHANGE_PROBING,    /* A fleet's probe waits for pods. */
     EXCHANGE_SUBREQUEST, /* A middleware waits for another server. */
     EXCHANGE_WORKING,    /* A middleware waits for a thread. */
     EXCHANGE_MEASURING,  /* A body of unknown length is coming in, and no server has been asked. */
@@ -34,6 +35,7 @@ struct exchange {
     uint64_t begin_ns, attempt_ns; /* when it was routed, and when the current attempt began */
     struct fetch *subrequest;
     struct offload_job *job;
+    struct exchange_probe *probe;
     struct list mirrors;   /* that wait for more of the request */
     struct buffer subject; /* of the client's certificate */
 
@@ -73,6 +75,14 @@ void exchange_end_wait(struct exchange *x);
 /* Makes the head for a server. Returns 0 and a head to free, or -ENOBUFS. */
 int exchange_make_head(struct exchange *x, const struct upstream *u, enum forward_purpose purpose,
                        struct head *ret);
+
+/* Returns false unless the request is a fleet's probe, and otherwise serves it or begins to. */
+bool exchange_take_probe(struct exchange *x);
+/* Continues EXCHANGE_PROBING. Returns whether it has responded. */
+bool exchange_await_probe(struct exchange *x);
+/* Responds with what the probe has found so far. */
+void exchange_end_probe(struct exchange *x);
+void exchange_free_probe(struct exchange *x);
 
 /* Begins to forward a request that the middlewares have let pass. */
 void exchange_forward(struct exchange *x);

@@ -5,9 +5,11 @@
 #define QUIET_STREAM_NS (3600 * NS_PER_S)
 /* Some servers ignore Expect, and wait for the body. Go and curl allow them as long. */
 #define CONTINUE_NS NS_PER_S
+#define PROBE_NS    (1200 * NS_PER_MS) /* It allows for one lost packet. */
 
 enum wait {
     WAIT_UNTIMED, /* The pool has its own timeouts, and the queue of work is bounded. */
+    WAIT_PROBE,
     WAIT_SUBREQUEST,
     WAIT_BACKOFF,
     WAIT_CONTINUE,
@@ -20,9 +22,8 @@ enum wait {
 static enum wait awaited(struct exchange *x)
 {
     static const enum wait early[EXCHANGE_AWAITING] = {
-        [EXCHANGE_READING_HEAD] = WAIT_CLIENT_SENDS,
-        [EXCHANGE_SUBREQUEST] = WAIT_SUBREQUEST,
-        [EXCHANGE_MEASURING] = WAIT_CLIENT_SENDS,
+        [EXCHANGE_READING_HEAD] = WAIT_CLIENT_SENDS, [EXCHANGE_PROBING] = WAIT_PROBE,
+        [EXCHANGE_SUBREQUEST] = WAIT_SUBREQUEST,     [EXCHANGE_MEASURING] = WAIT_CLIENT_SENDS,
         [EXCHANGE_BACKING_OFF] = WAIT_BACKOFF,
     };
 
@@ -83,6 +84,8 @@ static uint64_t timeout_ns(const struct exchange *x, enum wait wait)
     }
     if (wait == WAIT_SUBREQUEST)
         return x->dispatch.upstream->backend->read_timeout.ns ?: o->server_timeout_ns;
+    if (wait == WAIT_PROBE)
+        return PROBE_NS;
     if (wait == WAIT_BACKOFF)
         return x->dispatch.backoff_ns;
     return wait == WAIT_CONTINUE ? CONTINUE_NS : 0;
@@ -94,6 +97,8 @@ static void end_wait(struct exchange *x, enum wait wait)
         exchange_server_failed(x, -ETIMEDOUT, NULL);
     else if (wait == WAIT_SUBREQUEST)
         exchange_subrequest_failed(x, -ETIMEDOUT);
+    else if (wait == WAIT_PROBE)
+        exchange_end_probe(x);
     else if (wait == WAIT_BACKOFF)
         exchange_begin_attempt(x);
     else if (wait == WAIT_CONTINUE)

@@ -8,9 +8,6 @@
 
 /* A request may pass several vulcands, or one several times, but more than this is a loop. */
 #define LOOP_MARKS_MAX 5
-/* A fleet's agent needs a response that it knows, whatever the routes are. */
-#define PROBE_PATH     "/.well-known/stead-probe"
-#define PROBE_RESPONSE "vulcand serves"
 
 static struct slice authority_for(const struct exchange *x, const struct upstream *u,
                                   enum forward_purpose purpose)
@@ -185,10 +182,8 @@ void exchange_route(struct exchange *x)
         exchange_respond_text(x, 200, challenge);
         return;
     }
-    if (slice_eq_str(h->path, PROBE_PATH) && slice_eq_str(h->method, "OPTIONS")) {
-        exchange_respond_text(x, 200, PROBE_RESPONSE);
+    if (exchange_take_probe(x))
         return;
-    }
     x->view = peer_view(x->peer);
     x->view.method = h->method;
     x->view.host = h->authority;

@@ -6,7 +6,8 @@ dep_vulcand_messages = declare_dependency(link_with: lib_vulcand_messages, depen
 
 deps = [dep_vulcand_messages, dep_vulcand_certs, dep_vulcand_routing, dep_io, dep_nghttp2]
 lib_vulcand_proxy = static_library('vulcand_proxy',
-  'exchange_clock.c', 'exchange_route.c', 'fetch.c', 'mirror.c', 'offload.c',
+  'exchange_clock.c', 'exchange_probe.c', 'exchange_route.c',
+  'fetch.c', 'mirror.c', 'offload.c',
   'channel.c', 'client.c', 'exchange.c', 'exchange_response.c', 'h1_stream.c', 'h2_session.c', 'h2_stream.c', 'handover.c', 'health.c',
   'listener.c', 'pool.c',
   'refusals.c',

@@ -183,6 +183,9 @@ struct upstream *live_server_upstream(struct live_server *s);
 
 /* Returns an upstream of a server that is in no backend, with the default settings. */
 struct upstream *upstream_alone(struct routing *r, struct settings *server);
+/* The same for HOST:PORT. Returns 0, or a negative code if that is no valid server. */
+int upstream_at(struct routing *r, bool tls, struct slice authority, struct upstream **ret,
+                struct err *e);
 /* Retires an upstream and drops that reference. NULL is accepted. */
 void upstream_retire(const struct routing *r, struct upstream *u);
 

@@ -35,6 +35,22 @@ static int settings_new(struct routing *r, const struct model_key *key, struct s
     return 0;
 }
 
+int upstream_at(struct routing *r, bool tls, struct slice authority, struct upstream **ret,
+                struct err *e)
+{
+    cleanup_free char *value =
+        xasprintf("{\"URL\":\"%s://%.*s\"}", tls ? "https" : "http", SLICE_ARG(authority));
+    struct settings *server;
+    const int code =
+        settings_new(r, &(struct model_key){MODEL_SERVER, authority}, slice_str(value), &server, e);
+
+    if (code < 0)
+        return code;
+    *ret = upstream_alone(r, server);
+    settings_unref(server);
+    return 0;
+}
+
 /* The URL of a forwardauth is a server of its own, so that its connections are checked and pooled.
  */
 static int middleware_set(struct routing *r, const struct model_key *key, struct settings *s,
@@ -44,16 +60,10 @@ static int middleware_set(struct routing *r, const struct model_key *key, struct
     struct http_url url;
 
     if (m && m->type == MODEL_FORWARDAUTH && http_url_parse(m->forwardauth.url, &url) == 0) {
-        cleanup_free char *value = xasprintf("{\"URL\":\"%s://%.*s\"}", url.tls ? "https" : "http",
-                                             SLICE_ARG(url.authority));
-        struct settings *server;
-        const int code = settings_new(r, &(struct model_key){MODEL_SERVER, url.authority},
-                                      slice_str(value), &server, e);
+        const int code = upstream_at(r, url.tls, url.authority, &s->auth_server, e);
 
         if (code < 0)
             return code;
-        s->auth_server = upstream_alone(r, server);
-        settings_unref(server);
     }
     return live_middleware_set(r, key, s, e);
 }

@@ -147,3 +147,19 @@ void forward_response(const struct head *in, struct slice date, struct slice set
     add(ret, SLICE_LIT("Date"), date);
     add(ret, SLICE_LIT("Set-Cookie"), set_cookie);
 }
+
+bool forward_has_passed_proxy(const struct http_header *fields, size_t n)
+{
+    static const char *const names[] = {"X-Forwarded-For",
+                                        "X-Forwarded-Host",
+                                        "X-Forwarded-Port",
+                                        "X-Forwarded-Proto",
+                                        "X-Real-Ip",
+                                        "Forwarded",
+                                        "Via"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (http_headers_get(fields, n, names[i]).p)
+            return true;
+    return false;
+}

@@ -33,4 +33,8 @@ void forward_request(const struct head *in, const struct forward_options *o, str
 void forward_response(const struct head *in, struct slice date, struct slice set_cookie,
                       struct head *ret);
 
+/* Whether the fields show that a proxy has forwarded the request. Every vulcand adds some of them,
+ * whatever its client and its settings say. */
+bool forward_has_passed_proxy(const struct http_header *fields, size_t n);
+
 #endif
