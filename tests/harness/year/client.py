@@ -1,11 +1,13 @@
 """A user outside the machines, who asks every one of them for everything that it offers, all the time."""
 import base64
 import contextlib
+import functools
 import http.client
 import itertools
 import json
 import socket
 import ssl
+import tempfile
 import threading
 import time
 from typing import Any, Iterator
@@ -14,9 +16,9 @@ from harness.node import enter_network
 from harness.year.rules import Ledger, Path, Timeline
 from harness.year.world import PASSWORD, SERVERS, SERVICE_NAME, SITE_NAME, WORKERS, World, at_once
 
-PAUSE_S, RENEW_S, TIMEOUT_S = 2, 4, 4
+PAUSE_S, RENEW_S, TIMEOUT_S = 3, 6, 4
 SLOTS = 10  # Each path writes to this many keys in turn, so the data does not grow. A key is checked before it is overwritten.
-SEEN_S = 8  # The balancers take the pods in turn, so each pod answers far more often than this.
+SEEN_S = 9  # The balancers take the pods in turn, so each pod answers far more often than this.
 NO_CHECK_TIME = 0x200000  # This flag of OpenSSL leaves the dates to the client, which compares them with the fleet's calendar.
 PATHS = [*itertools.product(("certificate", "etcd", "vault", "page"), SERVERS), *itertools.product(("name",), SERVERS + WORKERS),
          *itertools.product(("pod", "pod-secret", "pod-lookup"), WORKERS)]
@@ -38,6 +40,20 @@ def encode(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
+@functools.lru_cache(maxsize=8)
+def tls_context(trusted: str, identity: str) -> ssl.SSLContext:
+    """Making one costs more than a request. The identity is a certificate with its key, or empty."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(cadata=trusted)
+    context.verify_flags |= NO_CHECK_TIME
+    if identity:
+        with tempfile.NamedTemporaryFile("w") as file:
+            file.write(identity)
+            file.flush()
+            context.load_cert_chain(file.name)
+    return context
+
+
 class Client:
     """Each job is a method that takes a machine's name, and raises if it does not get the right answer."""
 
@@ -50,9 +66,10 @@ class Client:
         self.writes = dict.fromkeys(PATHS, 0)
         self.pages: dict[str, tuple[float, list[str]]] = {}
         self.etcd_tokens: dict[str, str] = {}
-        self.identity, self.identity_lock = world.dir / "client.pem", threading.Lock()
-        self.authority, self.ended = "", threading.Event()
+        self.identity = self.authority = ""
+        self.ended = threading.Event()
         self.network = world.enter_context(open(f"/proc/{world.named()[0].keeper}/ns/net"))
+        self.read_authority()
         for path in PATHS:
             thread = threading.Thread(target=self.repeat, args=(path,), daemon=True)
             thread.start()
@@ -78,18 +95,16 @@ class Client:
                 stack.enter_context(lock)
             yield
 
-    def request(self, machine: str, port: int, url: str, headers: dict[str, str], body: Any = None) -> tuple[int, str]:
-        # The guide has clients take the authority from a server, also after it has been replaced.
+    def read_authority(self) -> None:
+        """The guide has clients take the authority from a server, also after it has been replaced."""
         with contextlib.suppress(OSError):
             found = {text for host in self.world.named(SERVERS) for _, text in self.world.certificates(host, "ca.pem")}
-            self.authority = "".join(found) or self.authority
+            self.authority = "".join(sorted(found)) or self.authority
+
+    def request(self, machine: str, port: int, url: str, headers: dict[str, str], body: Any = None) -> tuple[int, str]:
         name, trusted = (SITE_NAME, self.world.site_certificate) if port == 443 else (self.addresses[machine], self.authority)
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.load_verify_locations(cadata=trusted)
-        context.verify_flags |= NO_CHECK_TIME
-        if port == 2379:
-            with self.identity_lock:
-                context.load_cert_chain(self.identity)
+        require(port != 2379 or self.identity, "the client has no certificate yet")
+        context = tls_context(trusted, self.identity if port == 2379 else "")
         with context.wrap_socket(socket.create_connection((self.addresses[machine], port), TIMEOUT_S), server_hostname=name) as stream:
             certificate: Any = stream.getpeercert()
             begin, end = (ssl.cert_time_to_seconds(certificate[field]) for field in ("notBefore", "notAfter"))
@@ -153,12 +168,13 @@ class Client:
         def post(path: str, **body: object) -> tuple[int, str]:
             return self.request(server, 8200, f"/v1/stead-pki/{path}/shop", {"X-Vault-Token": self.world.token}, body)
 
-        if self.request(server, 8200, "/v1/stead-pki/roles/shop", {"X-Vault-Token": self.world.token})[0] == 404:
-            post("roles", allowed_domains="shop", allow_bare_domains=True, server_flag=False, key_type="ec", ttl="240h", no_store=True)
+        self.read_authority()
         status, text = post("issue", common_name="shop", format="pem_bundle")
+        if status == 400:
+            post("roles", allowed_domains="shop", allow_bare_domains=True, server_flag=False, key_type="ec", ttl="240h", no_store=True)
+            status, text = post("issue", common_name="shop", format="pem_bundle")
         require(status == 200, f"{status} {text}")
-        with self.identity_lock:
-            self.identity.write_text(json.loads(text)["data"]["certificate"])
+        self.identity = json.loads(text)["data"]["certificate"]
 
     def etcd(self, server: str) -> None:
         with self.writing("etcd", server) as (key, value):

@@ -101,7 +101,7 @@ class Events:
             asked = list(waiting)[:None if together else 1]
             for host in asked:
                 host.attempt(f"grep -q {waiting[host]} /proc/sys/kernel/random/boot_id; touch /run/reboot-required")
-            if not within(patience_s, one_is_back):
+            if not within(patience_s, one_is_back, pause_s=1.5):
                 return
 
     def boot_ids(self, first: list[Host]) -> dict[Host, str]:
@@ -260,4 +260,6 @@ class Events:
             if boot_id(host) != waiting.get(host):
                 host.wait()
                 self.undo(host, fault)
+                if self.event.kind == "boot-read-only":  # Each service has a copy of the mount from its start.
+                    self.judge.type(UNDOING, host, "systemctl reboot")
         self.reboots(waiting)

@@ -103,7 +103,7 @@ def vault_objects(world: World) -> Iterator[Fault]:
             yield Fault("mount", f"mount {prefix}{path}", f"stead vault {noun} disable {path}", undo if path == USERS_MOUNT else "")
             lists += [f"{prefix}{path}{kind}" for kind in (("certs",) if prefix else ("roles",))]
     for path in lists:
-        for item in (f"{path}/{name}" for name in listed(f"list -format=json {path}")):
+        for item in (f"{path}/{name}" for name in listed(f"list -format=json {path}") if name != OWN):
             yield Fault(path, f"vault {item}", f"stead vault delete {item}", f"stead vault read {item} || stead vault write {item} -",
                         f"stead vault read -format=json -field=data {item}")
 

@@ -18,6 +18,8 @@ RECOVER_S = 90  # Work must succeed this long after its obstacle has gone. That 
 HARMLESS_S = 25  # A fault that the client has not felt by then does not hinder it.
 HELP_S = 40  # Advice must have removed its problem after this time.
 COMMAND_S = 280  # After this long, the operator interrupts a command.
+# A status costs the machines more than all of the client's work, so it is asked often only while an event waits for it.
+WATCH_S, AWAIT_S = 18, 4
 # These are the causes for typing. The last is a violation: nothing was broken any more, and the fleet still needed a person.
 CHOSEN, HARDWARE, UNDOING, KEYS, REPAIR = "chosen work", "replacing hardware", "undoing a fault", "giving keys", "repairing the fleet"
 
@@ -43,10 +45,10 @@ def say(text: str) -> None:
     print(time.strftime("%T"), text, flush=True)
 
 
-def within(seconds: float, condition: Callable[[], object]) -> bool:
+def within(seconds: float, condition: Callable[[], object], pause_s: float = 0.5) -> bool:
     end = time.monotonic() + seconds
     while not (met := bool(condition())) and time.monotonic() < end:
-        time.sleep(0.5)
+        time.sleep(pause_s)
     return met
 
 
@@ -59,6 +61,7 @@ class Judge:
         self.world, self.record, self.client = world, record, Client(world)
         self.timeline = self.client.timeline
         self.views: dict[str, tuple[float, Any]] = dict.fromkeys(SERVERS, (0.0, {"health": "unknown", "problems": []}))
+        self.awaited, self.since = 0.0, 0.0  # When the views were last looked at, and how new they had to be.
         for server in SERVERS:
             thread = threading.Thread(target=self.watch, args=(server,), daemon=True)
             thread.start()
@@ -66,7 +69,11 @@ class Judge:
         world.callback(self.client.ended.set)
 
     def watch(self, server: str) -> None:
-        while not self.client.ended.wait(3):
+        while not self.client.ended.wait(0.5):
+            now, last = time.monotonic(), self.views[server][0]
+            wanted = now - self.awaited < 1 and now > self.since and (last <= self.since or now - last > AWAIT_S)
+            if not wanted and now - last < WATCH_S + SERVERS.index(server):
+                continue
             began, done = time.monotonic(), self.world.hosts[server].attempt("timeout 30 stead status --json")
             status = {"health": "unknown", "problems": [{"text": last_words(done), "advice": "", "machines": [server]}]}
             with contextlib.suppress(ValueError):
@@ -76,6 +83,8 @@ class Judge:
                 self.timeline.status(time.monotonic(), server, status["health"] == "healthy")
 
     def health(self, since: float) -> set[str]:
+        """What the servers have said after that time. Calling this repeatedly keeps it current."""
+        self.awaited, self.since = time.monotonic(), since
         return {status["health"] if began > since else "old" for began, status in self.views.values()}
 
     def problems(self) -> dict[tuple[str, str], Any]:
@@ -152,7 +161,11 @@ class Judge:
                 say(f"    advised: {tried[problem]}")
                 typed = time.monotonic()
                 within(HELP_S, lambda: "old" not in self.health(typed))
-        if tried and not within(HELP_S, lambda: not set(tried) & set(self.problems()) and set(self.failing()) <= set(failing)):
+
+        def helped() -> bool:
+            return "old" not in self.health(typed) and not set(tried) & set(self.problems()) and set(self.failing()) <= set(failing)
+
+        if tried and not within(HELP_S, helped):
             for problem, report in self.problems().items():
                 if problem in tried:
                     self.record.find("useless advice", f"{tried[problem]} leaves: {report['text']}")
