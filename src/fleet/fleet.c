@@ -46,6 +46,22 @@ int fleet_read_file(struct fleet *f, const char *path, const char **ret, struct 
     return r < 0 ? err_set(e, r, "read %s", path) : 0;
 }
 
+struct json *fleet_read_record(struct fleet *f, const char *path)
+{
+    struct json *record = NULL;
+    const char *text;
+
+    if (fleet_read_file(f, path, &text, NULL) < 0 ||
+        json_parse_object(&f->a, slice_str(text), &record, NULL) < 0)
+        return json_obj(&f->a);
+    return record;
+}
+
+int fleet_write_record(struct fleet *f, const char *path, const struct json *record, struct err *e)
+{
+    return fleet_write_file(f, path, text_copy(&f->a, json_text(&f->a, record)), 0600, NULL, e);
+}
+
 static int find_group(const char *name, gid_t *ret, struct err *e)
 {
     struct group entry, *found = NULL;

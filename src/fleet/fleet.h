@@ -71,6 +71,10 @@ void fleet_unlock_shared(const int *lock);
 /* Reads a text of up to RESPONSE_MAX bytes into the arena. Returns 0, a negated errno, or
  * ERR_MALFORMED if it has a NUL. */
 int fleet_read_file(struct fleet *f, const char *path, const char **ret, struct err *e);
+/* For a file whose loss does no harm. Returns its object, or an empty one if it cannot be read. */
+struct json *fleet_read_record(struct fleet *f, const char *path);
+/* Writes an object as fleet_write_file does, for root alone. */
+int fleet_write_record(struct fleet *f, const char *path, const struct json *record, struct err *e);
 /* Replaces a file atomically, unless it has that text already. A group of NULL means root's. */
 int fleet_write_file(struct fleet *f, const char *path, const char *text, mode_t mode,
                      const char *group, struct err *e);

@@ -45,7 +45,7 @@ def test_probes_pass_and_leave_no_token_or_pod(fleet):
     made, a, w = fleet
     tokens = made.vault(a, "list auth/token/accessors")
     a.until("stead status")
-    assert list(probes(a, 0).values()) == ["ok"] * 12
+    assert list(probes(a, 0).values()) == ["ok"] * 14
     assert made.vault(a, "list auth/token/accessors") == tokens
     assert w.sh("stead rkt list --no-legend") == ""
 
@@ -82,11 +82,35 @@ def test_a_machine_is_not_ready_until_it_is_as_well_as_before_its_restart(fleet,
         assert complaint in refusal(w, "stead ready")
         w.sh("stead ready --before-restart; systemctl restart stead-skydns")
         assert complaint in refusal(w, "stead ready"), "a second restart must not hide it"
-        w.sh("cp /var/lib/stead-fleet/baseline.json /root; stead ready --accept; cp /root/baseline.json /var/lib/stead-fleet")
+        w.sh("cd /var/lib/stead-fleet; cp baseline.json ports.json /root; stead ready --accept; cp /root/{baseline,ports}.json .")
         assert complaint in refusal(w, "stead ready")
     finally:
         w.sh("nft delete table inet t")
     w.sh("stead ready; test ! -e /var/lib/stead-fleet/baseline.json")
+
+
+def test_a_port_that_was_open_is_demanded_until_the_operator_accepts_its_loss(fleet):
+    _, a, _ = fleet
+    a.sh("""stead status; nft 'table inet t { chain i { type filter hook input priority 0; iifname eth0 tcp dport 8443 drop; }; }'
+        for port in 8443 8444; do stead vctl listener upsert -id p$port -proto http -addr 0.0.0.0:$port; done""")
+    try:
+        a.until("curl -s 127.0.0.1:8443; curl -s 127.0.0.1:8444")
+        a.sh("stead status; nft add rule inet t i iifname eth0 tcp dport 8444 drop")
+        assert "a: another machine's connection to a port fails: w no longer reaches TCP port 8444\n" in a.sh("stead status", status=1)
+        assert "TCP port 8444" in a.sh("stead doctor", status=1)
+        a.sh("stead ready --accept; stead status")
+    finally:
+        a.sh("nft delete table inet t; stead vctl listener rm -id p8443; stead vctl listener rm -id p8444")
+
+
+def test_a_pod_is_tried_through_the_balancer(fleet):
+    _, a, _ = fleet
+    a.sh("nft 'table inet t { chain o { type filter hook output priority 0; meta skuid stead-vulcand tcp dport 2390 drop; }; }'")
+    try:
+        assert not_ok(a) == {"w inbound": "failed"}
+        assert "from a: through its load balancer: 10." in a.sh("stead status", status=1)
+    finally:
+        a.sh("nft delete table inet t")
 
 
 def test_a_machine_that_could_not_store_new_certificates_has_got_worse(fleet):
@@ -153,7 +177,7 @@ def test_a_refused_secret_a_closed_balancer_and_a_missing_pod_are_not_healthy(fl
         said = w.sh("stead doctor", status=1)
         assert "reading a secret fails" in said and "status 403: permission denied\n" in said
         without_pod = dict.fromkeys(["a packet", "a inbound", "w packet", "w inbound", "w name"], "unknown")
-        assert not_ok(a) == {"w secret": "failed", "a balancer": "failed", **without_pod}
+        assert not_ok(a) == {"w secret": "failed", "a balancer": "failed", "a ports": "failed", **without_pod}
     finally:
         made.vault(a, "policy write stead-machines -", stdin=policy)
         a.sh("nft delete table inet t")
@@ -174,6 +198,21 @@ def test_a_reboot_waits_for_what_served_and_not_for_what_was_broken(fleet):
     w.until("stead ready 2>&1 | grep 'waiting for the application web.service, which does not listen'")
     assert "web.service" in refusal(a, "stead upgrade --skip a --timeout 2s")
     w.sh("touch /run/gate/open; stead ready --wait 1m; busybox nslookup -type=a web.skydns.local 127.0.0.1")
+
+
+def test_a_pod_that_the_balancer_cannot_reach_degrades_the_fleet_and_holds_its_machine(fleet):
+    _, a, w = fleet
+    w.sh("""systemctl disable --now broken; systemctl reset-failed; sed -i 's/--port 80/& --backend web/' /etc/systemd/system/web.service
+        systemctl daemon-reload; systemctl restart web""")
+    a.until("stead status | grep 'backends ok'")
+    w.sh("stead ready --before-restart; nft 'table inet t { chain f { type filter hook forward priority 0; tcp dport 80 drop; }; }'")
+    try:
+        assert not_ok(a) == {"a backends": "failed"}
+        w.sh("systemctl restart stead-skydns")
+        assert ":80 of the backend web" in refusal(w, "stead ready")
+    finally:
+        w.sh("nft delete table inet t")
+    w.sh("stead ready")
 
 
 def test_an_application_that_was_stopped_is_no_problem_but_one_that_has_failed_is(fleet):

@@ -14,6 +14,8 @@
 
 /* One client cannot fill a queue. A machine has at most a round and a few commands under way. */
 #define JOBS_PER_ADDRESS_MAX 4
+/* A machine makes two reports at a time, and three of their probes ask a peer. */
+#define REACH_JOBS_PER_ADDRESS_MAX 6
 /* People may share an address, and `stead logs` asks many machines at once. */
 #define PEOPLE_JOBS_PER_ADDRESS_MAX 32
 /* A server passes its roster on for this long after it has last read it from etcd. */
@@ -133,11 +135,17 @@ static void on_abort(struct http_exchange *x)
     job->abandoned = true;
 }
 
+static size_t jobs_per_address_max(const struct route *route)
+{
+    if (route->caller == CALLER_PERSON || route->queue == QUEUE_LOGS)
+        return PEOPLE_JOBS_PER_ADDRESS_MAX;
+    return route->queue == QUEUE_REACH ? REACH_JOBS_PER_ADDRESS_MAX : JOBS_PER_ADDRESS_MAX;
+}
+
 static int enqueue(struct agent *agent, struct job *job)
 {
     const enum queue which = job->route->queue;
     struct pool **queue = &agent->queues[which];
-    const bool of_people = job->route->caller == CALLER_PERSON || which == QUEUE_LOGS;
     size_t of_address = 0;
     const int r = *queue ? 0 : pool_start(&agent->loop, threads_of[which], queue, &job->error);
 
@@ -147,8 +155,7 @@ static int enqueue(struct agent *agent, struct job *job)
         const struct job *other = container_of(node, struct job, node);
         of_address += other->route->queue == which && strcmp(other->address, job->address) == 0;
     }
-    if (of_address >= (of_people ? PEOPLE_JOBS_PER_ADDRESS_MAX : JOBS_PER_ADDRESS_MAX) ||
-        pool_length(*queue) >= JOBS_PER_QUEUE_MAX)
+    if (of_address >= jobs_per_address_max(job->route) || pool_length(*queue) >= JOBS_PER_QUEUE_MAX)
         return err_say(&job->error, ERR_TOO_MANY_REQUESTS, "too many requests are waiting");
     job->work = (struct pool_job){run, done};
     job->queued_ns = clock_mono_ns(&clock_system);

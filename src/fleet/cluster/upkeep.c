@@ -94,8 +94,7 @@ static int restore_roles(struct fleet *f, struct err *e)
 
     if (r != 0 || !deleted->n)
         return r;
-    r = fleet_write_file(f, UNFINISHED_FILE, text_copy(&f->a, json_text(&f->a, deleted)), 0600,
-                         NULL, e);
+    r = fleet_write_record(f, UNFINISHED_FILE, deleted, e);
     for (const struct etcd_right *right = etcd_rights; r == 0 && right->role; right++)
         if (json_get(deleted, right->role))
             r = etcd_grant(f, right, e);

@@ -285,17 +285,6 @@ static int write_record(struct fleet *f, const struct json *record, struct err *
     return fleet_write_file(f, BACKUP_RECORD_FILE, text, 0600, NULL, e);
 }
 
-static struct json *read_record(struct fleet *f)
-{
-    struct json *record = NULL;
-    const char *text;
-
-    if (fleet_read_file(f, BACKUP_RECORD_FILE, &text, NULL) < 0 ||
-        json_parse_object(&f->a, slice_str(text), &record, NULL) < 0)
-        return json_obj(&f->a);
-    return record;
-}
-
 static int record_success(struct fleet *f, const struct backup *b, const char *checked,
                           struct err *e)
 {
@@ -309,7 +298,7 @@ static int record_success(struct fleet *f, const struct backup *b, const char *c
 
 static void record_failure(struct fleet *f, const char *message)
 {
-    struct json *record = read_record(f);
+    struct json *record = fleet_read_record(f, BACKUP_RECORD_FILE);
     struct err e = {0};
 
     json_set_cstr(record, "failed_s", json_i64(&f->a, fleet_now_s()));
@@ -363,7 +352,7 @@ static int set_aside(struct fleet *f, const char *path, const struct backup *b,
 static int finish(struct fleet *f, const struct backup *b, struct err *e)
 {
     const char *path = text_fmt(&f->a, "%s/%s", b->dir, b->name);
-    const struct json *last = read_record(f);
+    const struct json *last = fleet_read_record(f, BACKUP_RECORD_FILE);
     struct err why = {0};
     const int has_cas = b->options->without_quorum ? ERR_UNAVAILABLE : check_cas(f, &why);
 

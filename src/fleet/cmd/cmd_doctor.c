@@ -1,3 +1,4 @@
+#include <fnmatch.h>
 #include <stdarg.h>
 #include <sys/timex.h>
 
@@ -9,7 +10,7 @@
 #include "fleet/pki/cert.h"
 #include "fleet/status/doctor.h"
 #include "fleet/status/probe.h"
-#include "fleet/status/status.h"
+#include "fleet/status/status_look.h"
 
 #define HELLO_TIMEOUT_MS 3000
 #define PEERS_NAMED_MAX  3 /* A fault of this machine's would otherwise be said of all others. */
@@ -128,55 +129,6 @@ static bool check_membership(struct doctor *d)
     return true;
 }
 
-static void say_reported(struct doctor *d, struct slice problem)
-{
-    const char *text = status_clean(&d->f->a, problem);
-
-    if (*text)
-        doctor_problem(d, status_advice(text) ?: "Its journal has more.", "%s", text);
-}
-
-/* The units have a check of their own. */
-static bool check_health(struct doctor *d)
-{
-    const unsigned before = d->problems;
-    struct arena *a = &d->f->a;
-
-    if (d->f->stage != STAGE_MEMBER)
-        return false;
-    for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++) {
-        if (!is_self(d, r))
-            continue;
-        json_each (problem, json_get(r->json, "problems")) {
-            const char *text = status_clean(a, problem->text);
-            if (strncmp(text, "stead-", strlen("stead-")) != 0)
-                doctor_problem(d, status_advice(text) ?: "'stead status' shows the other servers.",
-                               "%s", text);
-        }
-        const struct slice why =
-            r->failure ? slice_str(r->failure) : json_get_str(r->json, "agent_problem");
-        if (json_get_bool(r->json, "seal_fails", false))
-            doctor_problem(d, "'journalctl -u stead-vault' has the cause.",
-                           "vault would not unseal by itself after a restart");
-        const struct slice unattested = json_get_str(r->json, "attestation_problem");
-        if (unattested.n && (why.n || json_get_bool(r->json, "attestation_refused", false)))
-            doctor_problem(d,
-                           "Certificates need a quote that fits the policy: 'stead trust check "
-                           "POLICY' compares this machine with it.",
-                           "it is not attested: %s", status_clean(a, unattested));
-        else if (why.n && d->problems == before)
-            doctor_problem(d, "'journalctl -e -u stead-fleet' has its log.", "the agent fails: %s",
-                           status_clean(a, why));
-        say_reported(d, json_get_str(r->json, "warning"));
-        say_reported(d, json_get_str(r->json, "vault_warning"));
-        const char *floating = status_clean(a, json_get_str(r->json, "floating_problem"));
-        if (*floating)
-            doctor_warning(d, "'journalctl -u stead-vip' has its log.", "stead-vip reports: %s",
-                           floating);
-    }
-    return true;
-}
-
 /* Returns NULL unless this machine is a member. */
 static const struct json *own_report(const struct doctor *d)
 {
@@ -188,9 +140,12 @@ static const struct json *own_report(const struct doctor *d)
 
 static void say_findings(struct doctor *d, const struct json *findings)
 {
-    json_each (item, findings)
+    json_each (item, findings) {
+        const char *text = text_member(&d->f->a, item, "text");
+        json_add(d->said, json_cstr(&d->f->a, text));
         (json_get_bool(item, "unknown", false) ? doctor_warning : doctor_problem)(
-            d, text_member(&d->f->a, item, "advice"), "%s", text_member(&d->f->a, item, "text"));
+            d, text_member(&d->f->a, item, "advice"), "%s", text);
+    }
 }
 
 static bool check_probes(struct doctor *d)
@@ -210,9 +165,64 @@ static bool check_apps(struct doctor *d)
     const struct json *report = own_report(d);
 
     say_findings(d, status_find_in_apps(&d->f->a, report));
-    json_each (app, json_get(report, "apps_starting"))
-        doctor_warning(d, "", "%s", status_clean(&d->f->a, app->text));
+    json_each (app, json_get(report, "apps_starting")) {
+        const char *text = status_clean(&d->f->a, app->text);
+        json_add(d->said, json_cstr(&d->f->a, text));
+        doctor_warning(d, "", "%s", text);
+    }
     return json_get(report, "apps_failing") && report_check(report, &(struct err){0}) == 0;
+}
+
+/* For these, the earlier checks have said the same together with its cause. */
+static bool is_said(const struct doctor *d, const char *text)
+{
+    static const char *const detailed[] = {"stead-* is *", "its clock is *",
+                                           "the disk of * is full*"};
+
+    for (size_t i = 0; d->problems && i < ARRAY_LEN(detailed); i++)
+        if (fnmatch(detailed[i], text, 0) == 0)
+            return true;
+    return text_array_has(d->said, text);
+}
+
+/* Status gives no advice for a problem that follows from an outage. */
+static void say_problem(struct doctor *d, const struct json *status, const char *text)
+{
+    const char *advice = status_advice(text) ?: "";
+
+    if (is_said(d, text))
+        return;
+    json_each (item, json_get(status, "problems"))
+        if (slice_eq_str(json_get_str(item, "text"), text))
+            advice = text_member(&d->f->a, item, "advice");
+    if (!*advice || strcmp(advice, ASK_DOCTOR) == 0)
+        advice = "'journalctl -e -u stead-\\*' has the logs, and 'stead status' shows the other "
+                 "machines.";
+    json_add(d->said, json_cstr(&d->f->a, text));
+    doctor_problem(d, advice, "%s", text);
+}
+
+/* It says all that `stead status` has against this machine, or against the fleet as a whole. */
+static bool check_health(struct doctor *d)
+{
+    struct arena *a = &d->f->a;
+    struct json *status = NULL;
+
+    if (d->f->stage != STAGE_MEMBER)
+        return false;
+    (void)status_of_reports(d->f, d->reports, d->n_reports, &status);
+    json_each (row, json_get(status, "machines"))
+        if (slice_eq_str(json_get_str(row, "name"), d->f->self.name))
+            json_each (problem, json_get(row, "problems"))
+                say_problem(d, status, text_copy(a, problem->text));
+    json_each (item, json_get(status, "problems"))
+        if (!json_get(item, "machines")->n)
+            say_problem(d, status, text_member(a, item, "text"));
+    json_each (item, json_get(status, "notes"))
+        if (text_array_has(json_get(item, "machines"), d->f->self.name) &&
+            !is_said(d, text_member(a, item, "text")))
+            doctor_warning(d, text_member(a, item, "advice"), "%s", text_member(a, item, "text"));
+    return true;
 }
 
 static bool check_clock(struct doctor *d)
@@ -332,7 +342,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
     struct machine named = {.role = ROLE_SERVER};
-    struct doctor d = {f};
+    struct doctor d = {f, .said = json_arr(&f->a)};
     int r = fleet_load(f, e);
 
     (void)setvbuf(stdout, NULL, _IOLBF, 0);

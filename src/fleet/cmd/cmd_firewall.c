@@ -7,6 +7,7 @@
 #include "fleet/core/pod_network.h"
 #include "fleet/firewall/script.h"
 #include "fleet/machine/service.h"
+#include "fleet/status/probe.h"
 
 #define FLANNEL_STATE    "/var/lib/stead-flannel/state.json"
 #define LISTENERS_PREFIX "vulcand/listeners/"
@@ -358,7 +359,10 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (fclose(s.out) != 0 || cut)
         return err_set(e, -ENOBUFS, "write the commands");
     const char *script = text_copy(&f->a, buf_slice(&written));
-    if (r < 0 || (o->apply && (r = apply(script, e) ?: remember_sources(f, o, e)) < 0))
+    /* The new rules may close ports on purpose. */
+    if (r == 0 && o->apply)
+        r = apply(script, e) ?: remember_sources(f, o, e) ?: fleet_remove_file(PORTS_FILE, e);
+    if (r < 0)
         return r;
     if (o->apply)
         printf("The fleet's rules are %s %s.\n", o->remove ? "removed from" : "in", names);

@@ -1,6 +1,7 @@
 /* The process that holds the namespace of status/probe_pod.h. */
 #include <glob.h>
 #include <ifaddrs.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <sched.h>
 
@@ -14,6 +15,7 @@
 #include "net/subnet_env.h"
 
 #define OWN_NAMESPACE "/proc/self/ns/net"
+#define REQUEST_S     3               /* No probe waits as long. */
 #define PLUGIN_NS     (60 * NS_PER_S) /* As long as rkt waits. */
 
 static int read_network(struct fleet *f, struct json **ret, struct err *e)
@@ -123,6 +125,21 @@ static const char *attachment(struct fleet *f, const struct json *network)
     return all;
 }
 
+/* The kernel hands over a connection only once its request has come, so this never waits. */
+static void respond_to_peer(struct fleet *f, int listener, const struct ip *own)
+{
+    cleanup_close int peer = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    char request[1024], text[IP_TEXT];
+
+    if (peer < 0 || recv(peer, request, sizeof request, 0) <= 0)
+        return;
+    const char *body = text_fmt(&f->a, PROBE_POD_RESPONSE, ip_text(own, text));
+    const char *response =
+        text_fmt(&f->a, "HTTP/1.1 200 OK\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n%s",
+                 strlen(body), body);
+    (void)send(peer, response, strlen(response), MSG_NOSIGNAL);
+}
+
 static int serve(struct fleet *f, const struct json *network, int control, struct err *e)
 {
     const char *attached = attachment(f, network);
@@ -130,7 +147,9 @@ static int serve(struct fleet *f, const struct json *network, int control, struc
     const union probe_address any = probe_address_of((struct ip){own.family}, PROBE_POD_PORT);
     cleanup_close int listener = socket(own.family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
-    if (listener < 0 || bind(listener, &any.any, sizeof any) < 0 || listen(listener, SOMAXCONN) < 0)
+    if (listener < 0 ||
+        setsockopt(listener, IPPROTO_TCP, TCP_DEFER_ACCEPT, &(int){REQUEST_S}, sizeof(int)) < 0 ||
+        bind(listener, &any.any, sizeof any) < 0 || listen(listener, SOMAXCONN) < 0)
         return err_set(e, -errno, "listen in the pod");
     notify_tell(NOTIFY_READY);
     for (bool current = true; current;) {
@@ -139,9 +158,7 @@ static int serve(struct fleet *f, const struct json *network, int control, struc
         fleet_init(&task);
         if (poll(fds, ARRAY_LEN(fds), -1) < 0 && errno != EINTR)
             return err_set(e, -errno, "wait for a request");
-        const int peer = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-        if (peer >= 0)
-            close(peer);
+        respond_to_peer(&task, listener, &own);
         if (!fds[0].revents)
             continue;
         current = strcmp(attachment(&task, network), attached) == 0;

@@ -4,6 +4,7 @@
 #include "fleet/kubernetes/drain.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/baseline.h"
+#include "fleet/status/probe.h"
 #include "fleet/status/report.h"
 #include "fleet/update/updater.h"
 
@@ -20,7 +21,8 @@ static const struct opt table[] = {
     OPT_BOOL("before-restart", struct options, before_restart,
              .help = "check nothing, but record what works now, and must work after a restart"),
     OPT_BOOL("accept", struct options, accept,
-             .help = "no longer demand the probes and ports that worked before the last restart"),
+             .help = "no longer demand the probes that passed before the last restart, or the "
+                     "ports that were open"),
     OPT_END,
 };
 
@@ -75,7 +77,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return err_say(e, ERR_USAGE, "--before-restart checks nothing, so it takes no --wait");
     if (o->before_restart)
         return record(f, e);
-    const int r = o->accept ? fleet_remove_file(BASELINE_FILE, e) : 0;
+    const int r =
+        o->accept ? fleet_remove_file(BASELINE_FILE, e) ?: fleet_remove_file(PORTS_FILE, e) : 0;
     return r
                ?: fleet_retry(f, (unsigned)((o->wait_ns + NS_PER_S - 1) / NS_PER_S), attempt,
                               &to_stop, e);

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "fleet/config/files.h"
 #include "fleet/config/trial.h"
+#include "fleet/status/regression.h"
 #include "fleet/status/report.h"
 #include "fleet/update/locks.h"
 
@@ -11,6 +12,8 @@
 #define ALL_TRIED     "all"
 /* It exists once the agent has looked in any boot. Without it, a new release has just started. */
 #define LOOKED_FILE STATE_DIR "/settings-fetched"
+/* It has the report from before the present trial. */
+#define BEFORE_FILE RUN_DIR "/settings-baseline.json"
 #define TRIAL_S     120 /* as in `stead config set` */
 
 /* Returns the first service after `last`, which may be NULL, whose file lacks the fleet's settings.
@@ -38,7 +41,7 @@ static int begin(struct fleet *f, const struct config_service *s, struct err *e)
     log_info("agent", "taking the settings that this machine has missed",
              LOG_STR("service", s->name));
     /* A setting that fails is undone, and is not tried again before the next boot. */
-    return fleet_write_file(f, PROGRESS_FILE, s->name, 0600, NULL, e)
+    return fleet_write_record(f, BEFORE_FILE, report_make_kind(f, REPORT_IN_TURN), e) ?: fleet_write_file(f, PROGRESS_FILE, s->name, 0600, NULL, e)
                ?: config_trial_serve(f, body, &state, e);
 }
 
@@ -46,7 +49,8 @@ static int confirm_if_healthy(struct fleet *f, struct err *e)
 {
     struct json *state = NULL;
 
-    if (report_check(report_make(f), &(struct err){0}) < 0)
+    if (regression_check(&f->a, &f->self, fleet_read_record(f, BEFORE_FILE),
+                         report_make_kind(f, REPORT_IN_TURN), &(struct err){0}) < 0)
         return 0;
     return config_trial_serve(f, text_object(&f->a, "action", "keep", NULL), &state, e);
 }

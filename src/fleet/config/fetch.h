@@ -1,9 +1,10 @@
 /*
  * fetch: a machine that was off takes the settings of `stead config` that it has missed.
  *
- * It does so once after a boot, as a trial (trial.h) that it confirms itself when it is healthy.
- * While it runs, a machine that was skipped is left alone. So are etcd and vault, whose restart
- * needs a turn.
+ * It does so once after a boot, as a trial (trial.h) that it confirms itself unless it has got
+ * worse (regression.h). It needs no turn, because the others already run with those settings, and
+ * did without this machine until a moment ago. A skipped machine that keeps running is left alone.
+ * So are etcd and vault, whose restart needs a turn.
  */
 #ifndef FLEET_CONFIG_FETCH_H
 #define FLEET_CONFIG_FETCH_H

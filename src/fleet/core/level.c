@@ -12,6 +12,9 @@ static const struct change {
      "it, as the policy stead-machines does unless you have changed it."},
     {LEVEL_CANARIES, LEVEL_HAS_SKYDNS,
      "The servers store a TXT record for stead-probe.dns in skydns's domain."},
+    {LEVEL_CANARIES, LEVEL_HAS_VULCAND,
+     "'stead status' has the load balancers connect to the pods that their backends list, and is "
+     "degraded if one cannot be reached."},
     {1, 0, "apt refuses to go back to release 0.4 or earlier."},
 };
 

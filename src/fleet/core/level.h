@@ -17,7 +17,7 @@
 #define LEVEL_NEWEST   1
 
 /* What decides whether a change concerns a fleet. */
-enum level_fact { LEVEL_HAS_SKYDNS = 1 << 0 };
+enum level_fact { LEVEL_HAS_SKYDNS = 1 << 0, LEVEL_HAS_VULCAND = 1 << 1 };
 
 /* Returns a line for each change between that level and the newest, for a fleet with these facts.
  * Each line ends with a newline. The result is "" if there is no higher level. */

@@ -10,6 +10,7 @@
 #include "fleet/pki/ca.h"
 #include "fleet/status/apps.h"
 #include "fleet/status/baseline.h"
+#include "fleet/status/probe.h"
 
 #define CHECK_WAIT_S 20 /* An election passes within this time, and a new vault gets its vote. */
 
@@ -53,8 +54,8 @@ static int take_down(struct fleet *f, const void *service, struct err *e)
 
 int leave_forget(struct fleet *f, const void *ctx, struct err *e)
 {
-    static const char *const files[] = {BACKUP_RECORD_FILE, APPS_FILE, BASELINE_FILE,
-                                        TEMPORARY_CA_FILE, SEAL_KEY_FILE};
+    static const char *const files[] = {BACKUP_RECORD_FILE, APPS_FILE,         BASELINE_FILE,
+                                        PORTS_FILE,         TEMPORARY_CA_FILE, SEAL_KEY_FILE};
     int r = balancer_end(f, e) ?: webhook_forget(e) ?: found_forget_keys(e);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)

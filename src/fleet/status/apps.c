@@ -74,8 +74,7 @@ void apps_observe(struct fleet *f, bool ask_kubernetes, struct facts *facts)
     /* A full disk is reported by itself, and the daemon for updates leaves the file to the agent.
      */
     if (lock >= 0)
-        (void)fleet_write_file(f, APPS_FILE, text_copy(&f->a, json_text(&f->a, served)), 0600, NULL,
-                               NULL);
+        (void)fleet_write_record(f, APPS_FILE, served, NULL);
     r = r ?: list_unscheduled(f, facts, &list, &e);
     facts->apps = list.v;
     facts->n_apps = list.n;

@@ -17,8 +17,7 @@ int baseline_record(struct fleet *f, struct err *e)
         report = report_make(f);
     struct json *baseline = text_object(&f->a, "epoch", service_epoch(f), NULL);
     json_set_cstr(baseline, "report", report);
-    return fleet_write_file(f, BASELINE_FILE, text_copy(&f->a, json_text(&f->a, baseline)), 0600,
-                            NULL, e);
+    return fleet_write_record(f, BASELINE_FILE, baseline, e);
 }
 
 int baseline_check(struct fleet *f, struct err *e)

@@ -1,5 +1,6 @@
 /*
- * doctor: the checks of `stead doctor`, which print what they find.
+ * doctor: the checks of `stead doctor`, which print what they find. They look for causes, and leave
+ * the judgement of health to status.h.
  *
  * No check changes data or settings, and each works in every stage, also outside a fleet. What
  * could not be checked is a warning. Advice never deletes data or gives up a quorum.
@@ -17,6 +18,7 @@ struct doctor {
     size_t n_servers;
     const struct report *reports; /* Of all machines. There are none outside a fleet. */
     size_t n_reports;
+    struct json *said; /* It has the texts of status that have been printed. */
     unsigned problems, warnings;
 };
 

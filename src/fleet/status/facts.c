@@ -7,8 +7,8 @@
 #define SECRET_KEPT_S  INT64_C(3600)
 #define FAILURE_KEPT_S INT64_C(300)
 
-const char *const probe_names[] = {"write",    "secret",  "name",     "packet",
-                                   "balancer", "inbound", "signature"};
+const char *const probe_names[] = {"write",   "secret",    "name",     "packet", "balancer",
+                                   "inbound", "signature", "backends", "ports"};
 const char *const probe_state_names[] = {"", "ok", "failed", "unknown"};
 const char *const disk_names[] = {"etcd", "vault", "vault's logs", "rkt", "the agent"};
 

@@ -20,6 +20,8 @@ enum probe_kind {
     PROBE_BALANCER,  /* A request to this machine's load balancer. */
     PROBE_INBOUND,   /* From another machine and its pod to a pod of this one. */
     PROBE_SIGNATURE, /* A certificate from the fleet's CA. Only the active vault's server tries. */
+    PROBE_BACKENDS,  /* From a load balancer to the pods that its backends list. */
+    PROBE_PORTS,     /* From another machine to the services' ports that have been open before. */
     PROBE_KINDS
 };
 enum probe_state { PROBE_NONE, PROBE_OK, PROBE_FAILED, PROBE_UNKNOWN };

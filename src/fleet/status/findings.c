@@ -26,6 +26,12 @@ static const struct {
     [PROBE_SIGNATURE] = {"issuing a certificate",
                          "If the authority was deleted, type 'stead rotate-ca' on a server, or "
                          "wait until the servers replace it by themselves."},
+    [PROBE_BACKENDS] =
+        {"the load balancer's connection to a pod",
+         "The pod must listen at that port, and both firewalls must let it through."},
+    [PROBE_PORTS] = {"another machine's connection to a port",
+                     "Check both firewalls. If you have closed the port on purpose, type 'stead "
+                     "ready --accept' there."},
 };
 
 static void add(struct arena *a, struct json *list, bool unknown, const char *text,

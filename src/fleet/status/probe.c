@@ -3,6 +3,10 @@
 #include <pthread.h>
 
 #include "base/clock.h"
+#include "fleet/core/balancers.h"
+
+/* All machines probe at the same moment, and a server can serve this many within their time. */
+#define MACHINES_PER_SERVER 30
 
 struct task {
     probe_function *function;
@@ -38,13 +42,28 @@ static void *run(void *ctx)
     return NULL;
 }
 
-void probe_all(struct fleet *f, uint64_t deadline_ns, struct probe ret[static PROBE_KINDS])
+static enum probe_state skip(struct fleet *f, uint64_t deadline_ns, struct err *e)
 {
+    return PROBE_NONE;
+}
+
+void probe_all(struct fleet *f, bool in_turn, uint64_t deadline_ns,
+               struct probe ret[static PROBE_KINDS])
+{
+    const bool is_small = f->roster.n <= roster_count_servers(&f->roster) * MACHINES_PER_SERVER;
+    const bool asks_servers =
+        is_small || in_turn || balancers_include(&f->roster.settings, &f->self);
     struct task tasks[PROBE_KINDS] = {
-        [PROBE_WRITE] = {probe_write},        [PROBE_SECRET] = {probe_secret},
-        [PROBE_NAME] = {probe_name},          [PROBE_PACKET] = {probe_packet},
-        [PROBE_BALANCER] = {probe_balancer},  [PROBE_INBOUND] = {probe_inbound},
-        [PROBE_SIGNATURE] = {probe_signature}};
+        [PROBE_WRITE] = {probe_write},
+        [PROBE_SECRET] = {probe_secret},
+        [PROBE_NAME] = {probe_name},
+        [PROBE_PACKET] = {probe_packet},
+        [PROBE_BALANCER] = {probe_balancer},
+        [PROBE_INBOUND] = {asks_servers ? probe_inbound_by_balancer : probe_inbound},
+        [PROBE_SIGNATURE] = {probe_signature},
+        [PROBE_BACKENDS] = {in_turn ? probe_backends_in_turn : probe_backends},
+        [PROBE_PORTS] = {asks_servers ? probe_ports : skip},
+    };
 
     for (struct task *t = tasks; t < tasks + PROBE_KINDS; t++) {
         t->fleet = f;

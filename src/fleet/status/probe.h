@@ -4,10 +4,12 @@
 
 #include "fleet/fleet.h"
 #include "fleet/status/facts.h"
+#include "net/ip.h"
 
 /* Runs all probes at once. They give up at deadline_ns of the monotonic clock. The reasons are in
- * f's arena. */
-void probe_all(struct fleet *f, uint64_t deadline_ns, struct probe ret[static PROBE_KINDS]);
+ * f's arena. in_turn says that the other machines are not probing at the same time. */
+void probe_all(struct fleet *f, bool in_turn, uint64_t deadline_ns,
+               struct probe ret[static PROBE_KINDS]);
 /* The probes of vault are audited, so they keep their outcomes for up to an hour, or until a
  * service starts. This makes them forget the failures that are max_age_s seconds old, and with
  * also_successes all such outcomes. */
@@ -15,12 +17,13 @@ void probe_expire(struct fleet *f, int64_t max_age_s, bool also_successes);
 /* Returns a warning if vault lacks a machine's login, or NULL. That machine's own probe may not try
  * again for an hour, and this needs one request for all. */
 const char *probe_logins(struct fleet *f, uint64_t deadline_ns);
-/* Has another machine connect to the ports at which the fleet's services listen here. The report
- * gets "ports" or "ports_error", or neither if no other machine can try that. */
-void probe_ports(struct fleet *f, uint64_t deadline_ns, struct json *report);
 
-/* Serves the path by which a machine has this one connect to it. The body may have "ports", and the
- * address of the caller's "pod". Only that pod and the caller's address in the roster are tried. */
+/* It lists the ports that have been open. Removing it accepts those that are closed now. */
+#define PORTS_FILE STATE_DIR "/ports.json"
+
+/* Serves the path by which a machine has this one connect to it. The body may have "ports", the
+ * address of the caller's "pod", and the "subnet" of its pods. Only addresses of the pods' network
+ * and the caller's address in the roster are tried. */
 #define REACH_ROUTE "/v1/reach"
 int probe_serve_reach(struct fleet *f, const struct machine *caller, const struct json *body,
                       struct json **ret, struct err *e);
@@ -28,7 +31,7 @@ int probe_serve_reach(struct fleet *f, const struct machine *caller, const struc
 /* Each sets e if it returns PROBE_FAILED or PROBE_UNKNOWN. */
 typedef enum probe_state probe_function(struct fleet *f, uint64_t deadline_ns, struct err *e);
 probe_function probe_write, probe_secret, probe_name, probe_packet, probe_balancer, probe_inbound,
-    probe_signature;
+    probe_inbound_by_balancer, probe_signature, probe_backends, probe_backends_in_turn, probe_ports;
 
 /* It allows for one lost packet. */
 #define PROBE_ATTEMPT_MS 1200u
@@ -42,5 +45,22 @@ unsigned probe_attempt_ms(int attempt, uint64_t deadline_ns);
 /* Connects from this machine's pod to that of another. It returns and sets e as a probe does. */
 enum probe_state probe_connect_to_pod(struct fleet *f, const char *address, uint64_t deadline_ns,
                                       struct err *e);
+/* Both have this machine's load balancer connect, and return and set e as a probe does. The first
+ * needs the response of the probe pod at that address. The second tries the servers in a network.
+ * They return PROBE_NONE if there is no balancer that can do that, or no such server. */
+enum probe_state probe_through_balancer(struct fleet *f, const char *address, uint64_t deadline_ns,
+                                        struct err *e);
+enum probe_state probe_servers_in(struct fleet *f, const struct cidr *network, uint64_t deadline_ns,
+                                  struct err *e);
+/* Gives the pods' network and this machine's subnet. Returns false while flanneld has none. */
+bool probe_read_subnet(struct fleet *f, struct cidr *ret_network, struct cidr *ret_subnet);
+
+/* Which machines a probe asks. Where the fleet has no other of the kind, any will do. */
+enum probe_peers { PEERS_ANY, PEERS_SERVERS, PEERS_BALANCERS };
+/* Returns the ith machine that this one asks, or NULL after the last. */
+const struct machine *probe_peer(struct fleet *f, enum probe_peers which, size_t i);
+/* Sends a request to its REACH_ROUTE. Returns 0 or a failure of api_call, which names the peer. */
+int probe_ask_peer(struct fleet *f, const struct machine *m, const struct json *body,
+                   uint64_t deadline_ns, struct json **ret, struct err *e);
 
 #endif

@@ -96,16 +96,34 @@ enum probe_state probe_name(struct fleet *f, uint64_t deadline_ns, struct err *e
     return PROBE_FAILED;
 }
 
+static bool read_subnet_env(struct fleet *f, struct subnet_env *ret)
+{
+    const char *text;
+
+    return fleet_read_file(f, SUBNET_ENV_PATH, &text, NULL) == 0 &&
+           subnet_env_parse(slice_str(text), ret, &(struct err){0}) == 0;
+}
+
+bool probe_read_subnet(struct fleet *f, struct cidr *ret_network, struct cidr *ret_subnet)
+{
+    struct subnet_env env = {0};
+
+    if (!read_subnet_env(f, &env))
+        return false;
+    const size_t family = !env.subnet[0].ip.family;
+    *ret_network = env.networks[family][0];
+    *ret_subnet = env.subnet[family];
+    return true;
+}
+
 /* A peer must not be able to direct this machine to an address outside the pods' network. */
 static bool is_remote_pod(struct fleet *f, const struct ip *ip)
 {
     const size_t family = ip->family == AF_INET6;
     struct subnet_env env = {0};
-    const char *text;
 
-    return fleet_read_file(f, SUBNET_ENV_PATH, &text, NULL) == 0 &&
-           subnet_env_parse(slice_str(text), &env, &(struct err){0}) == 0 &&
-           cidr_contains(&env.networks[family][0], ip) && !cidr_contains(&env.subnet[family], ip);
+    return read_subnet_env(f, &env) && cidr_contains(&env.networks[family][0], ip) &&
+           !cidr_contains(&env.subnet[family], ip);
 }
 
 enum probe_state probe_connect_to_pod(struct fleet *f, const char *address, uint64_t deadline_ns,

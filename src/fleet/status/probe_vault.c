@@ -106,34 +106,17 @@ static int list_logins(struct fleet *f, uint64_t deadline_ns, struct err *e)
     return r == ERR_USER_NOT_FOUND ? r : 0;
 }
 
-/* A record that cannot be read or written only makes the probe run more often. */
-static struct json *load(struct fleet *f, const char *path)
-{
-    struct json *record = NULL;
-    const char *text;
-
-    if (fleet_read_file(f, path, &text, NULL) < 0 ||
-        json_parse_object(&f->a, slice_str(text), &record, NULL) < 0)
-        return json_obj(&f->a);
-    return record;
-}
-
-static void save(struct fleet *f, const char *path, const struct json *record)
-{
-    (void)fleet_write_file(f, path, text_copy(&f->a, json_text(&f->a, record)), 0600, NULL, NULL);
-}
-
 /* One attempt follows. Forgetting the outcome's age too would cost each machine fifty. */
 static void expire(struct fleet *f, const char *path, int64_t max_age_s, bool also_success)
 {
-    struct json *record = load(f, path);
+    struct json *record = fleet_read_record(f, path);
     const bool has_failed = json_get_str(record, "failure").n > 0;
 
     if (!(has_failed || also_success) ||
         fleet_uptime_s() - json_get_i64(record, "last_s", 0) < max_age_s)
         return;
     json_remove(record, SLICE_LIT("next_s"));
-    save(f, path, record);
+    (void)fleet_write_record(f, path, record, NULL);
 }
 
 void probe_expire(struct fleet *f, int64_t max_age_s, bool also_successes)
@@ -143,12 +126,13 @@ void probe_expire(struct fleet *f, int64_t max_age_s, bool also_successes)
     expire(f, LOGIN_LIST_FILE, max_age_s, also_successes);
 }
 
+/* A record that cannot be read or written only makes the probe run more often. */
 static enum probe_state run_if_due(struct fleet *f, const char *path,
                                    int (*attempt)(struct fleet *f, uint64_t deadline_ns,
                                                   struct err *e),
                                    uint64_t deadline_ns, struct err *e)
 {
-    struct json *record = load(f, path);
+    struct json *record = fleet_read_record(f, path);
     const char *epoch = service_epoch(f);
 
     if (fleet_uptime_s() >= json_get_i64(record, "next_s", 0) ||
@@ -158,7 +142,7 @@ static enum probe_state run_if_due(struct fleet *f, const char *path,
             upkeep_hurry(f);
         facts_record_outcome(&f->a, record, r < 0 ? e->msg : "", fleet_uptime_s());
         json_set_cstr(record, "epoch", json_cstr(&f->a, epoch));
-        save(f, path, record);
+        (void)fleet_write_record(f, path, record, NULL);
     }
     const char *failure = text_member(&f->a, record, "failure");
     err_say(e, ERR_UNAVAILABLE, "%s", failure);

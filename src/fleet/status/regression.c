@@ -3,7 +3,7 @@
 #include "fleet/status/status.h"
 
 /* These follow the probes in a list of checks. */
-enum { CHECK_PORTS = PROBE_KINDS, CHECK_DISKS, CHECK_WARNINGS, CHECK_SEAL, CHECK_KINDS };
+enum { CHECK_DISKS = PROBE_KINDS, CHECK_WARNINGS, CHECK_SEAL, CHECK_KINDS };
 
 struct checks {
     struct probe v[CHECK_KINDS];
@@ -12,16 +12,6 @@ struct checks {
 static struct probe failed_if(bool failed, const char *why)
 {
     return (struct probe){failed ? PROBE_FAILED : PROBE_OK, why};
-}
-
-/* This says only whether another machine has tried the ports. */
-static struct probe read_ports(struct arena *a, const struct json *report)
-{
-    const char *why = status_clean(a, json_get_str(report, "ports_error"));
-
-    if (*why)
-        return (struct probe){PROBE_UNKNOWN, text_fmt(a, "no machine can try its ports: %s", why)};
-    return (struct probe){json_get(report, "ports") ? PROBE_OK : PROBE_NONE};
 }
 
 /* Most warnings are about stored routes or outside services, and may begin at any moment. These
@@ -45,32 +35,11 @@ static struct checks read_checks(struct arena *a, const struct machine *m,
         return checks;
     for (enum probe_kind i = 0; i < PROBE_KINDS; i++)
         checks.v[i] = status_read_probe(a, report, i);
-    checks.v[CHECK_PORTS] = read_ports(a, report);
     checks.v[CHECK_DISKS] = failed_if(disk != NULL, text_member(a, disk, "text"));
     checks.v[CHECK_WARNINGS] = failed_if(is_own_fault(warning), warning);
     checks.v[CHECK_SEAL] = failed_if(json_get_bool(report, "seal_fails", false),
                                      "vault would not unseal by itself after a restart");
     return checks;
-}
-
-static int regressed(const char *why, struct err *e)
-{
-    return err_say(e, ERR_UNAVAILABLE, "it has got worse since its restart: %s", why);
-}
-
-/* A port at which no service listens any more is not listed, because a setting may move it. */
-static int compare_ports(struct arena *a, const struct json *before, const struct json *after,
-                         struct err *e)
-{
-    json_each (port, json_get(after, "ports")) {
-        const char *number = status_clean(a, port->key);
-        const bool was_open = json_get_bool(json_get(before, "ports"), number, false);
-        const bool is_open = json_get_bool(json_get(after, "ports"), number, false);
-        if (was_open && !is_open)
-            return regressed(text_fmt(a, "another machine cannot reach its TCP port %s", number),
-                             e);
-    }
-    return 0;
 }
 
 int regression_check(struct arena *a, const struct machine *m, const struct json *before,
@@ -86,7 +55,8 @@ int regression_check(struct arena *a, const struct machine *m, const struct json
         const bool passes = now.v[i].state == PROBE_OK || now.v[i].state == PROBE_NONE;
         /* A worker must not give up a release because the servers wait for their unseal keys. */
         if (old.v[i].state == PROBE_OK && !passes && !now.v[i].sealed)
-            return regressed(now.v[i].why, e);
+            return err_say(e, ERR_UNAVAILABLE, "it has got worse since its restart: %s",
+                           now.v[i].why);
     }
-    return compare_ports(a, before, after, e);
+    return 0;
 }

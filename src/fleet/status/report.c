@@ -29,7 +29,6 @@
 #include "fleet/status/probe.h"
 #include "fleet/trust/os_files.h"
 #include "fleet/trust/recovery_key.h"
-#include "net/subnet_env.h"
 #include "wire/pb/status_overhead.h"
 #include "fleet/client/cert_cache.h"
 #include "fleet/trust/log_copier.h"
@@ -320,15 +319,11 @@ int64_t report_count_pods(struct fleet *f)
 
 static void observe_pod_subnet(struct fleet *f, struct facts *facts)
 {
-    struct subnet_env env = {0};
-    struct err e = {0};
-    char subnet[CIDR_TEXT];
-    const char *text;
+    struct cidr network, own;
+    char text[CIDR_TEXT];
 
-    if (fleet_read_file(f, SUBNET_ENV_PATH, &text, &e) == 0 &&
-        subnet_env_parse(slice_str(text), &env, &e) == 0)
-        facts->pod_subnet =
-            text_fmt(&f->a, "%s", cidr_text(&env.subnet[!env.subnet[0].ip.family], subnet));
+    if (probe_read_subnet(f, &network, &own))
+        facts->pod_subnet = text_fmt(&f->a, "%s", cidr_text(&own, text));
 }
 
 struct json *report_last_backup(struct fleet *f)
@@ -393,7 +388,7 @@ static void run_probes(struct fleet *f, enum report_kind kind, uint64_t deadline
 {
     if (kind == REPORT_RECENT)
         probe_expire(f, RECENT_S, facts->vault.mode == VAULT_ACTIVE);
-    probe_all(f, deadline_ns, facts->probes);
+    probe_all(f, kind == REPORT_IN_TURN, deadline_ns, facts->probes);
     if (facts->probes[PROBE_SIGNATURE].state == PROBE_OK && !facts->warning)
         facts->warning = probe_logins(f, deadline_ns);
 }
@@ -418,8 +413,6 @@ struct json *report_make_kind(struct fleet *f, enum report_kind kind)
         facts.probes[PROBE_WRITE] = (struct probe){PROBE_UNKNOWN, "it is still joining or leaving"};
     facts.now_s = fleet_now_s();
     struct json *report = facts_report(&f->a, &facts);
-    if (kind == REPORT_IN_TURN && works && f->stage == STAGE_MEMBER)
-        probe_ports(f, clock_mono_ns(&clock_system) + PROBES_END_NS, report);
     json_set_cstr(report, "config", config_report(f));
     add_os(f, report);
     struct json *floating = balancer_report(f);

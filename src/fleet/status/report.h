@@ -16,7 +16,7 @@ enum report_kind {
     /* The others run the probes, unless the machine's services have a problem. */
     REPORT_PROBED,  /* It ends in five seconds. */
     REPORT_RECENT,  /* An operator looks, so vault's probes keep their outcomes only briefly. */
-    REPORT_IN_TURN, /* Another machine tries the ports too, which may take five seconds more. */
+    REPORT_IN_TURN, /* Only this machine is asked, so it may leave more work to the servers. */
 };
 
 /* Examines this machine. Whatever fails becomes a sentence in the report's array "problems". */

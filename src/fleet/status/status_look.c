@@ -89,14 +89,33 @@ static void read_etcd(struct fleet *f, struct status_input *in)
         read_records(f, &reader, RECORD_APPLY, in);
 }
 
-enum health status_look(struct fleet *f, enum report_kind kind, struct json **ret)
+static struct status_input input_of(struct fleet *f, const struct report *reports, size_t n)
 {
     cleanup_x509 X509 *ca = x509_read_pem(slice_str(f->roster.settings.ca));
-    struct status_input in = {&f->roster.settings, &f->self,
-                              .ca_end_s = ca ? x509_time_s(X509_get0_notAfter(ca)) : 0};
 
-    in.reports = report_gather_probed(f, kind, &in.n);
-    in.tally = verdict_tally(&f->roster);
+    return (struct status_input){&f->roster.settings,
+                                 &f->self,
+                                 reports,
+                                 n,
+                                 fleet_now_s(),
+                                 .ca_end_s = ca ? x509_time_s(X509_get0_notAfter(ca)) : 0,
+                                 .tally = verdict_tally(&f->roster)};
+}
+
+enum health status_of_reports(struct fleet *f, const struct report *reports, size_t n,
+                              struct json **ret)
+{
+    const struct status_input in = input_of(f, reports, n);
+
+    return status_judge(&f->a, &in, ret);
+}
+
+enum health status_look(struct fleet *f, enum report_kind kind, struct json **ret)
+{
+    size_t n = 0;
+    const struct report *reports = report_gather_probed(f, kind, &n);
+    struct status_input in = input_of(f, reports, n);
+
     read_etcd(f, &in);
     in.now_s = fleet_now_s();
     return status_judge(&f->a, &in, ret);

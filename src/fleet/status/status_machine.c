@@ -191,7 +191,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
         !*verdict_problem(j->a, &j->in->tally, r->machine))
         add_problem(j, row, r->machine,
                     text_fmt(j->a, "is not attested: %s", status_clean(j->a, unattested)),
-                    ASK_DOCTOR);
+                    "'stead trust check POLICY' there compares the machine with the policy.");
     /* It is shown beside etcd's alarm, which does not tell that revocations wait. */
     const char *vault = status_clean(j->a, json_get_str(r->json, "vault_warning"));
     if (*vault)

@@ -7,7 +7,7 @@
 
 #define PACKET(state)         "'probes':{'packet':{'state':'" state "','why':'lost'}}"
 #define SECRET(state, sealed) "'probes':{'secret':{'state':'" state "','sealed':" sealed "}}"
-#define HTTPS(open)           "'ports':{'443':" open "}"
+#define PORTS(state)          "'probes':{'ports':{'state':'" state "','why':'TCP port 443'}}"
 #define DISK(free)            "'disks':{'rkt':{'disk_free':" free "}}"
 #define NOTHING               "'name':'w'"
 
@@ -37,11 +37,7 @@ static void a_turn_fails_exactly_if_something_has_got_worse(void **state)
         {NOTHING, PACKET("failed"), NULL},
         {SECRET("ok", "false"), SECRET("failed", "false"), "reading a secret"},
         {SECRET("ok", "false"), SECRET("failed", "true"), NULL},
-        {HTTPS("true"), HTTPS("false"), "TCP port 443"},
-        {HTTPS("true"), HTTPS("'yes'"), "TCP port 443"},
-        {HTTPS("true"), "'ports_error':'away'", "away"},
-        {HTTPS("true"), "'ports':{'8443':false}", NULL},
-        {HTTPS("false"), HTTPS("false"), NULL},
+        {PORTS("ok"), PORTS("failed"), "TCP port 443"},
         {DISK("9000000000"), DISK("9"), "the disk of rkt is full"},
         {DISK("9"), DISK("8"), NULL},
         {NOTHING, "'warning':'flanneld reports: no route'", "no route"},

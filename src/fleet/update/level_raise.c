@@ -11,7 +11,8 @@
 void level_announce(struct fleet *f, FILE *out)
 {
     const struct settings *s = &f->roster.settings;
-    const unsigned facts = settings_have_service(s, "skydns") ? LEVEL_HAS_SKYDNS : 0;
+    const unsigned facts = (settings_have_service(s, "skydns") ? LEVEL_HAS_SKYDNS : 0) |
+                           (settings_have_service(s, "vulcand") ? LEVEL_HAS_VULCAND : 0);
 
     if (s->level < LEVEL_NEWEST)
         fprintf(out,

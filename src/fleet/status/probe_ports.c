@@ -1,0 +1,160 @@
+/*
+ * The probe of the ports at which the fleet's services listen. Only the operator knows which of
+ * them should be open, so it demands those that have been open before.
+ */
+#include "fleet/status/probe.h"
+
+#include <pwd.h>
+
+#define TCP_STATE_LISTEN 0x0a
+/* A port that has never been open keeps a peer waiting for a second, so it is tried rarely. */
+#define CLOSED_KEPT_S 600
+/* A port stays in the record while nothing listens there, as during a boot. Only ports that keep
+ * changing could exceed this, and the record then begins anew. */
+#define RECORDED_MAX 256
+
+static const char *const service_users[] = {"stead-etcd", "stead-vault", "stead-skydns",
+                                            "stead-vulcand", KUBE_USER};
+
+/* Returns 1, 0 or a negated errno. */
+static int is_service_user(uid_t uid)
+{
+    struct passwd entry, *found = NULL;
+    char room[4096];
+    const int r = getpwuid_r(uid, &entry, room, sizeof room, &found);
+
+    for (size_t i = 0; found && i < ARRAY_LEN(service_users); i++)
+        if (strcmp(found->pw_name, service_users[i]) == 0)
+            return 1;
+    return -r;
+}
+
+/* The kernel prints an address as words in the machine's byte order. */
+static bool is_loopback(struct slice hex)
+{
+    uint32_t words[4] = {0};
+    const size_t n = MIN(hex.n / 8, ARRAY_LEN(words));
+
+    for (size_t i = 0; i < n; i++) {
+        char word[9] = "";
+        memcpy(word, hex.p + 8 * i, 8);
+        words[i] = (uint32_t)strtoul(word, NULL, 16);
+    }
+    const struct ip ip = ip_from_bytes(slice_of(words, n * sizeof *words));
+    return ip_is_loopback(&ip);
+}
+
+/* After its heading, the kernel lists all listening sockets, and only then the connections. */
+static int add_listeners(struct fleet *f, const char *path, struct json *ports, struct err *e)
+{
+    enum { LOCAL = 1, STATE = 3, USER = 7, FIELDS = 8 };
+    FILE *file = fopen(path, "re");
+    char line[512];
+    int r = 0;
+
+    if (!file)
+        return errno == ENOENT ? 0 : err_set(e, -errno, "open %s", path);
+    while (r >= 0 && fgets(line, sizeof line, file)) {
+        char *fields[FIELDS], *rest = NULL;
+        for (size_t i = 0; i < FIELDS; i++)
+            fields[i] = strtok_r(i ? NULL : line, " ", &rest);
+        const char *port = fields[USER] ? strchr(fields[LOCAL], ':') : NULL;
+        if (!port)
+            continue;
+        if (strtoul(fields[STATE], NULL, 16) != TCP_STATE_LISTEN)
+            break;
+        if (!is_loopback(slice_of(fields[LOCAL], (size_t)(port - fields[LOCAL]))))
+            r = is_service_user((uid_t)strtoul(fields[USER], NULL, 10));
+        else
+            r = 0;
+        if (r > 0)
+            json_set_cstr(ports, text_fmt(&f->a, "%lu", strtoul(port + 1, NULL, 16)),
+                          json_null(&f->a));
+    }
+    if (r >= 0 && ferror(file))
+        r = -EIO;
+    (void)fclose(file);
+    return r < 0 ? err_set(e, r, "list the ports in %s", path) : 0;
+}
+
+/* The record has true for a port that has been open, and otherwise the time of the last attempt. */
+static int choose_ports(struct fleet *f, const struct json *known, struct json *due, struct err *e)
+{
+    struct json *all = json_obj(&f->a);
+
+    json_set_cstr(all, text_fmt(&f->a, "%d", PORT_AGENT), json_null(&f->a));
+    const int r =
+        add_listeners(f, "/proc/net/tcp", all, e) ?: add_listeners(f, "/proc/net/tcp6", all, e);
+    json_each (port, all) {
+        const char *number = text_copy(&f->a, port->key);
+        const int64_t tried_s = json_get_i64(known, number, 0);
+        const bool is_recent = tried_s <= fleet_now_s() && tried_s > fleet_now_s() - CLOSED_KEPT_S;
+        if (json_get_bool(known, number, false) || !is_recent)
+            json_set(due, port->key, json_null(&f->a));
+    }
+    return r;
+}
+
+/* Updates the record. Returns the ports that are no longer open, or "". */
+static const char *compare(struct fleet *f, struct json *known, const struct json *due,
+                           const struct json *found)
+{
+    const char *lost = "";
+
+    json_each (port, due) {
+        const char *number = text_copy(&f->a, port->key);
+        if (json_get_bool(found, number, false))
+            json_set_cstr(known, number, json_bool(&f->a, true));
+        else if (json_get_bool(known, number, false))
+            lost = text_join(&f->a, lost, ", ", number);
+        else
+            json_set_cstr(known, number, json_i64(&f->a, fleet_now_s()));
+    }
+    return lost;
+}
+
+/* A firewall may open more ports to servers than to workers, so each role has its own record. */
+static enum probe_state ask_for_ports(struct fleet *f, const struct machine *m,
+                                      uint64_t deadline_ns, struct err *e)
+{
+    struct json *record = fleet_read_record(f, PORTS_FILE), *body = json_obj(&f->a),
+                *due = json_obj(&f->a), *response = NULL;
+    struct json *known = json_get(record, role_names[m->role]);
+
+    if (!known || known->kind != JSON_OBJ || known->n > RECORDED_MAX) {
+        known = json_obj(&f->a);
+        json_set_cstr(record, role_names[m->role], known);
+    }
+    json_set_cstr(body, "ports", due);
+    const int r =
+        choose_ports(f, known, due, e) ?: probe_ask_peer(f, m, body, deadline_ns, &response, e);
+    if (r < 0)
+        return r == ERR_UNIMPLEMENTED ? PROBE_NONE : PROBE_UNKNOWN;
+    const char *lost = compare(f, known, due, json_get(response, "ports"));
+    if (*lost) {
+        err_say(e, ERR_UNAVAILABLE, "%s no longer reaches TCP port %s", m->name, lost);
+        return PROBE_FAILED;
+    }
+    /* A full or read-only disk is reported by itself. */
+    (void)fleet_write_record(f, PORTS_FILE, record, NULL);
+    return PROBE_OK;
+}
+
+/* The first peer that responds decides, because clients on that machine would fail as well. */
+enum probe_state probe_ports(struct fleet *f, uint64_t deadline_ns, struct err *e)
+{
+    enum probe_state worst = PROBE_NONE;
+
+    for (size_t i = 0; probe_peer(f, PEERS_SERVERS, i); i++) {
+        struct err why = {0};
+        const enum probe_state state =
+            ask_for_ports(f, probe_peer(f, PEERS_SERVERS, i), deadline_ns, &why);
+        if (state == PROBE_NONE)
+            continue;
+        worst = state;
+        err_say(e, ERR_UNAVAILABLE, "%s", why.msg);
+        if (state != PROBE_UNKNOWN)
+            break;
+    }
+    return worst;
+}
