@@ -159,7 +159,7 @@ def inputs(parts: tuple[str, ...]) -> list[str]:
     unrelated: set[str] = set()
     if ALL_PARTS not in parts:
         unrelated = set().union(*part_directories().values()) - directories_used_by(parts)
-        unrelated |= {"tests/os", "tests/package", "tests/peers"}
+        unrelated |= {"tests/os", "tests/package", "tests/peers", "tests/year"}
     code = [name for name in files() if not is_manual(name) and not name.startswith(ONLY_LINTED)
             and (directory_of(name) not in unrelated or name in SHARED)]
     tests = b"".join(files()[name] for name in code if name.startswith("tests/") and name.endswith(".py"))

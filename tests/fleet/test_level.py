@@ -1,4 +1,4 @@
-"""The fleet's level, and what a new fleet refuses. test_upgrade_packages.py begins with the earlier releases themselves."""
+"""The fleet's level, and what a new fleet refuses. tests/year/test_upgrade_packages.py begins with the earlier releases themselves."""
 import json
 import pathlib
 import types

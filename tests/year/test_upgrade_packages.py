@@ -139,5 +139,6 @@ def test_a_fleet_can_go_back_until_its_level_is_raised(release, names):
             before = machine.sh("dpkg-query -W")
             assert "fleet has level 1, which stead 0.3.0+git" in refusal(machine, f"{APT} --allow-downgrades /opt/old/*.deb")
             assert machine.sh("dpkg-query -W") == before
-        w.sh(f"{APT} --reinstall /opt/new/*.deb")
+        a.until("stead status")
+        w.sh(f"rm -f /var/lib/stead-fleet/baseline.json; {APT} --reinstall /opt/new/*.deb; grep inbound /var/lib/stead-fleet/baseline.json")
         wait_ready(*machines)
