@@ -167,6 +167,29 @@ def test_the_probes_read_what_the_fleet_has_stored_and_the_agent_stores_it_again
     assert fleet_id in a.sh(f"stead etcdctl get {name}")
 
 
+def test_a_backup_has_the_keys_that_vault_had_lost(fleet):
+    made, a, _ = fleet
+    a.sh("stead config set webhook -", stdin="http://127.0.0.1:9/hook")
+    paths = "stead/config/webhook", "stead/vulcand/" + json.loads(made.vault(a, "list -format=json stead/vulcand"))[0]
+    before = [made.vault(a, f"read -format=json -field=data {path}") for path in paths]
+    for path in paths:
+        made.vault(a, f"delete {path}")
+    a.sh("stead backup")
+    assert [made.vault(a, f"read -format=json -field=data {path}") for path in paths] == before
+    a.sh("stead config unset webhook")
+
+
+@pytest.mark.parametrize("key", ["/stead/fleet/settings", "/coreos.com/network/config"])
+def test_repair_puts_a_deleted_key_back_as_status_advises(fleet, key):
+    _, a, _ = fleet
+    before = json.loads(a.sh(f"stead etcdctl get --print-value-only {key}"))
+    a.sh(f"stead etcdctl del {key}")
+    assert "Type 'stead repair' on a server." in a.until(f"stead status | grep -A 2 'no key {key}'")
+    assert "again, from this server's copy" in a.sh("stead repair")
+    assert json.loads(a.sh(f"stead etcdctl get --print-value-only {key}")) == before
+    a.until("stead status")
+
+
 def test_a_refused_secret_a_closed_balancer_and_a_missing_pod_are_not_healthy(fleet):
     made, a, w = fleet
     policy = made.vault(a, "policy read stead-machines")
@@ -177,7 +200,7 @@ def test_a_refused_secret_a_closed_balancer_and_a_missing_pod_are_not_healthy(fl
         said = w.sh("stead doctor", status=1)
         assert "reading a secret fails" in said and "status 403: permission denied\n" in said
         without_pod = dict.fromkeys(["a packet", "a inbound", "w packet", "w inbound", "w name"], "unknown")
-        assert not_ok(a) == {"w secret": "failed", "a balancer": "failed", "a ports": "failed", **without_pod}
+        assert not_ok(a) == {"w secret": "failed", "a balancer": "failed", "a backends": "unknown", "a ports": "failed", **without_pod}
     finally:
         made.vault(a, "policy write stead-machines -", stdin=policy)
         a.sh("nft delete table inet t")
@@ -204,7 +227,7 @@ def test_a_pod_that_the_balancer_cannot_reach_degrades_the_fleet_and_holds_its_m
     _, a, w = fleet
     w.sh("""systemctl disable --now broken; systemctl reset-failed; sed -i 's/--port 80/& --backend web/' /etc/systemd/system/web.service
         systemctl daemon-reload; systemctl restart web""")
-    a.until("stead status | grep 'backends ok'")
+    a.until("""stead vctl frontend upsert -id web -b web -route 'Host("web")'; stead status | grep 'backends ok'""")
     w.sh("stead ready --before-restart; nft 'table inet t { chain f { type filter hook forward priority 0; tcp dport 80 drop; }; }'")
     try:
         assert not_ok(a) == {"a backends": "failed"}

@@ -97,6 +97,14 @@ def test_a_deleted_user_or_login_stays_deleted_until_the_operator_says_otherwise
     wait_working(site)
 
 
+def test_a_deleted_record_is_noticed_and_a_server_has_a_copy_of_its_own(site: Site) -> None:
+    site.a.sh("stead etcdctl del /stead/fleet/machines/c")
+    site.a.until("stead status | grep 'c has rights in etcd and vault, but no record'")
+    assert "etcd has the record of c again" in site.c.sh("stead repair")
+    wait_working(site)
+    assert "3 servers" in site.a.sh("stead status")
+
+
 def test_the_keys_restore_the_logins_and_their_own_copy(site: Site) -> None:
     a = site.a
     site.fleet.vault(a, "auth disable stead")

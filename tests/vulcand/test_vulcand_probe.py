@@ -30,6 +30,8 @@ def test_it_connects_to_the_servers_in_a_network_and_sends_them_nothing(new_vulc
     assert probe(v, "network=10.0.0.0/8") == (200, "servers reached: 0")
     assert probe(v, "network=127.0.0.0/8") == (502, f"the server 127.0.1.1:{closed_port} of the backend a: Connection refused")
     assert not asked
+    v.api("DELETE", "frontends/a")
+    assert probe(v, "network=127.0.0.0/8") == (200, "servers reached: 0")
 
 
 def test_a_large_backend_is_sampled(new_vulcand):

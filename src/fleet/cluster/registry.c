@@ -176,6 +176,33 @@ int registry_put_machine(struct fleet *f, struct machine *m, struct err *e)
     return put(f, machine_key(f, m->name), machine_json(&f->a, m), 0, &m->revision, e);
 }
 
+/* An etcd that has lost all its data has no machines either, and is not taken for the fleet's. */
+int registry_restore(struct fleet *f, struct err *e)
+{
+    __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
+    struct settings settings = f->roster.settings;
+    const struct machine *listed = roster_find_key(&f->roster, f->self.key);
+    struct machine own = listed ? *listed : f->self;
+    struct kv *kv = NULL;
+    int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(REGISTRY_PREFIX), &keys, e);
+
+    settings.revision = own.revision = 0;
+    if (r == 0 && keys.n && !key_tree_get(&keys, SLICE_LIT(SETTINGS_KEY))) {
+        r = registry_put_settings(f, &settings, e);
+        if (r == 0)
+            puts("etcd has the fleet's settings again, from this server's copy.");
+    }
+    /* A record without its TPM would let another machine claim that. */
+    const bool is_whole = listed || !settings.trust.required;
+    if (r == 0 && keys.n && is_whole && !own.removing &&
+        !key_tree_get(&keys, machine_key(f, own.name))) {
+        r = registry_get_settings(f, &settings, e) ?: registry_put_machine(f, &own, e);
+        if (r == 0)
+            printf("etcd has the record of %s again.\n", own.name);
+    }
+    return r;
+}
+
 /* Makes one or two writes at once, if the first one's key is still at *revision, and if up to two
  * more conditions hold. */
 static int put_all_if(struct fleet *f, const struct kv_write *writes, size_t n,

@@ -7,14 +7,18 @@
 #include "fleet/cluster/access.h"
 #include "fleet/cluster/canary.h"
 #include "fleet/cluster/registry.h"
+#include "fleet/config/store.h"
 #include "fleet/core/verdict.h"
+#include "fleet/kubernetes/kubernetes.h"
+#include "fleet/machine/found.h"
+#include "fleet/machine/vulcand.h"
 #include "fleet/pki/cert.h"
 #include "fleet/status/report.h"
 
 #define HURRY_FILE RUN_DIR "/upkeep-due"
 /* It names the roles that are being restored, which may exist without their rights or users. */
 #define UNFINISHED_FILE RUN_DIR "/upkeep-roles.json"
-/* etcd's part takes two reads. vault's takes six requests, each of which is audited. */
+/* etcd's part takes two reads. vault's takes about ten requests, each of which is audited. */
 #define ETCD_PERIOD_S  15
 #define VAULT_PERIOD_S 3600
 /* A failure is tried again after a tenth of the time that it has lasted, within these bounds. */
@@ -115,7 +119,9 @@ int upkeep_etcd_if_due(struct fleet *f, struct err *e)
 
 int upkeep_vault(struct fleet *f, struct err *e)
 {
-    return access_restore_vault(f, e) ?: canary_store_secret(f, e);
+    const int r = access_restore_vault(f, e) ?: canary_store_secret(f, e);
+
+    return r ?: vulcand_restore_key(f, e) ?: config_restore_secrets(f, e) ?: kubernetes_restore_keys(f, e);
 }
 
 void upkeep_hurry(struct fleet *f)
@@ -193,6 +199,24 @@ static int restore_login(struct fleet *f, const struct report *response, struct 
     return r;
 }
 
+/* A record is made before a machine's rights and deleted after them, so they are read around it.
+ * The operator may have added the login, but hardly a user of that form too. */
+static int check_has_record(struct fleet *f, const char *login, struct err *e)
+{
+    const struct slice prefix = slice_str(text_fmt(&f->a, "client.%s.", login));
+    const struct json *users = NULL;
+    struct machine m;
+
+    if (roster_find_name(&f->roster, login) || machine_check_name(login, NULL) < 0)
+        return 0;
+    int r = registry_get_machine(f, login, &m, e);
+    r = r == ERR_NOT_FOUND ? etcd_list_users(f, &users, e) : r;
+    json_each (user, users)
+        if (slice_starts(user->key, prefix))
+            return err_say(e, ERR_USER_NOT_FOUND, "%s " PROBLEM_NO_RECORD, login);
+    return r;
+}
+
 int upkeep_check_logins(struct fleet *f, struct err *e)
 {
     const struct json *logins = NULL;
@@ -208,6 +232,8 @@ int upkeep_check_logins(struct fleet *f, struct err *e)
             return err_say(e, ERR_USER_NOT_FOUND, "%s " PROBLEM_NO_LOGIN, m->name);
         r = r == ERR_NOT_FOUND ? 0 : r;
     }
+    json_each (login, logins)
+        r = r ?: check_has_record(f, text_copy(&f->a, login->text), e);
     return r;
 }
 
@@ -227,4 +253,19 @@ int upkeep_restore_logins(struct fleet *f, struct err *e)
         r = restore_login(f, &responses[i], e);
     }
     return r;
+}
+
+int upkeep_restore_pod_network(struct fleet *f, struct err *e)
+{
+    const struct kv_write w = {SLICE_LIT(NETWORK_KEY),
+                               json_get_str(fleet_read_record(f, FLANNEL_STATE_FILE), "config"),
+                               .when = KV_CREATE};
+    struct kv *kv = NULL;
+
+    if (!settings_have_service(&f->roster.settings, "flannel") || !w.value.n)
+        return 0;
+    const int r = etcd_connect(f, &kv, e) ?: kv_put(kv, &w, NULL, e);
+    if (r == 0)
+        puts("etcd has flannel's configuration again, from this server's copy.");
+    return MIN(r, 0);
 }

@@ -1,9 +1,10 @@
 /*
  * upkeep: the servers restore what the fleet needs in etcd and vault, if it was deleted.
  *
- * The agents restore mounts, roles, policies and the canaries by themselves. A machine's users and
- * logins come back only at the operator's command, because deleting them may have been meant to
- * shut that machine out. The functions return 0, or a failure of etcd.h or vault.h.
+ * The agents restore mounts, roles, policies, the canaries, and the keys of which they have copies,
+ * by themselves. A machine's users and logins come back only at the operator's command, because
+ * deleting them may have been meant to shut that machine out. The functions return 0, or a failure
+ * of etcd.h or vault.h.
  */
 #ifndef FLEET_UPKEEP_H
 #define FLEET_UPKEEP_H
@@ -23,7 +24,10 @@ int upkeep_vault(struct fleet *f, struct err *e);
  * makes missing roles. A login is made only for a machine whose agent responds. */
 int upkeep_restore_users(struct fleet *f, struct err *e);
 int upkeep_restore_logins(struct fleet *f, struct err *e);
-/* Returns ERR_USER_NOT_FOUND for the first machine that the last would give a login. */
+/* Gives etcd the configuration that this server's flanneld has last used, unless it has one. */
+int upkeep_restore_pod_network(struct fleet *f, struct err *e);
+/* Returns ERR_USER_NOT_FOUND for the first machine that the last would give a login, or that has
+ * rights but no record. */
 int upkeep_check_logins(struct fleet *f, struct err *e);
 
 /* A machine's agent responds to this path with the "certificate" of its MACHINE_FILE. */

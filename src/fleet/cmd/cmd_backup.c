@@ -13,7 +13,9 @@
 #include "fleet/client/unit.h"
 #include "fleet/client/vault.h"
 #include "fleet/cluster/registry.h"
+#include "fleet/cluster/upkeep.h"
 #include "fleet/cmd/command.h"
+#include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/vulcand.h"
 #include "fleet/pki/ca.h"
@@ -51,6 +53,7 @@ struct backup {
     struct manifest manifest;
     const char *name;
     int64_t size;
+    bool has_copies; /* Before the snapshots, vault had all keys of which this server has copies. */
 };
 
 static const char *time_text(struct fleet *f, int64_t time_s, bool for_name)
@@ -228,8 +231,10 @@ static int attempt(struct fleet *f, void *backup, struct err *e)
         return r;
     if (mkdir(b->scratch, 0700) < 0)
         return err_set(e, -errno, "make %s", b->scratch);
-    if (!b->options->without_quorum)
+    if (!b->options->without_quorum) {
         vulcand_prepare_backup(f);
+        b->has_copies = upkeep_vault(f, &(struct err){0}) == 0;
+    }
     choose_name(f, b);
     r = check_journal(f, b, e) ?: save_snapshots(f, b, e) ?: pack(f, b, e);
     (void)file_remove_all(AT_FDCWD, b->scratch);
@@ -323,15 +328,20 @@ static int check_cas(struct fleet *f, struct err *e)
     const struct settings *s = &f->roster.settings;
 
     f->vault_token = NULL;
-    const int r = check_key(f, s->issuer,
-                            "the certificate authority's key, so no machine would trust a restore "
-                            "of it: type 'stead rotate-ca'",
-                            e);
+    int r = check_key(f, s->issuer,
+                      "the certificate authority's key, so no machine would trust a restore "
+                      "of it: type 'stead rotate-ca'",
+                      e);
     if (r < 0 || !*s->kubernetes.issuer)
         return r;
-    return check_key(f, s->kubernetes.issuer,
-                     "the key of Kubernetes' certificate authority, which only an older backup has",
-                     e);
+    r = check_key(f, s->kubernetes.issuer,
+                  "the key of Kubernetes' certificate authority, which only an older backup has", e)
+            ?: secrets_check_transit_key(f, e);
+    if (r == ERR_NOT_FOUND)
+        return err_say(
+            e, ERR_DATA_DAMAGED,
+            "vault has lost the key of Kubernetes' Secrets, which only an older backup has");
+    return r;
 }
 
 /* Its data may still be needed. Under this name it displaces only the last file of its kind. */
@@ -346,6 +356,13 @@ static int set_aside(struct fleet *f, const char *path, const struct backup *b,
                    why->msg);
 }
 
+static bool is_in(const char *path, const char *dir)
+{
+    const char *slash = strrchr(path, '/');
+
+    return slash && slice_eq_str(slice_of(path, (size_t)(slash - path)), dir);
+}
+
 /* The record follows the copy, so an interrupted one does not count as a backup. Old files go even
  * if it fails, because they would otherwise fill the disk. A sealed vault cannot say whether it has
  * the CAs' keys, so the last backup that is known to have them stays. */
@@ -358,7 +375,12 @@ static int finish(struct fleet *f, const struct backup *b, struct err *e)
 
     if (has_cas == ERR_DATA_DAMAGED)
         return set_aside(f, path, b, &why, e);
-    const char *checked = has_cas == 0 ? path : text_member(&f->a, last, "checked_file");
+    /* A backup to another directory must not take the protection from those that the timer keeps.
+     */
+    const char *earlier = text_member(&f->a, last, "checked_file");
+    const bool is_checked = has_cas == 0 && b->has_copies;
+    const char *checked =
+        is_checked && (b->options->keep || !*earlier || is_in(earlier, b->dir)) ? path : earlier;
     puts(path);
     archive_warn(&b->manifest);
     const int sent = offsite_send(f, b->dir, b->name, e);

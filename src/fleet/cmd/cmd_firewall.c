@@ -7,9 +7,9 @@
 #include "fleet/core/pod_network.h"
 #include "fleet/firewall/script.h"
 #include "fleet/machine/service.h"
+#include "fleet/machine/found.h"
 #include "fleet/status/probe.h"
 
-#define FLANNEL_STATE    "/var/lib/stead-flannel/state.json"
 #define LISTENERS_PREFIX "vulcand/listeners/"
 #define RULESET_MAX      (64u << 20) /* kube-proxy has some kilobytes of rules for each service. */
 #define LIST_TIMEOUT_NS  (60 * NS_PER_S)
@@ -125,7 +125,7 @@ static int choose_flannel(struct fleet *f, const struct options *o, struct firew
         return r;
     if (f->stage != STAGE_MEMBER)
         return add_backend(f, n, pod_network_backend(n->settings), e);
-    r = fleet_read_file(f, FLANNEL_STATE, &text, e)
+    r = fleet_read_file(f, FLANNEL_STATE_FILE, &text, e)
             ?: json_parse_object(&f->a, slice_str(text), &state, e);
     r = r ?: json_parse_object(&f->a, json_get_str(state, "config"), &config, e);
     r = r ?: firewall_add_backend(&f->a, n, config, e);

@@ -42,8 +42,9 @@ static int check_settings(struct fleet *f, struct err *e)
 static void restore_rights(struct fleet *f)
 {
     struct err e = {0};
-    int r = registry_refresh(f, NULL, &e) ?: upkeep_restore_users(f, &e);
+    int r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
 
+    r = r ?: upkeep_restore_users(f, &e) ?: upkeep_restore_pod_network(f, &e);
     r = r ?: upkeep_vault(f, &e) ?: upkeep_restore_logins(f, &e);
     if (r == ERR_INTERNAL)
         (void)fputs("Warning: vault refuses this server's login. Type 'stead unseal'.\n", stderr);
@@ -77,7 +78,8 @@ const struct command command_repair = {
             "enables and starts all of the fleet's services here. It also finishes a join that was "
             "interrupted after the machine was admitted.\n\n"
             "On a server, it also gives each machine the users in etcd and the login in vault that "
-            "it lacks. To shut a machine out, use 'stead remove'.\n\n"
+            "it lacks, and puts back the fleet's deleted keys of which it has copies. To shut a "
+            "machine out, use 'stead remove'.\n\n"
             "Files that have the fleet's settings change only where they differ from 'stead "
             "config'. Put your own settings back "
             "first, above all those that name a directory.\n",

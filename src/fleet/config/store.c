@@ -1,5 +1,6 @@
 #include "fleet/config/store.h"
 
+#include "base/log.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/vault.h"
@@ -68,8 +69,6 @@ static int copy_secret(struct fleet *f, const struct settings *s, const char *ke
 int config_copy_secrets(struct fleet *f, struct err *e)
 {
     struct settings s = {0};
-    struct json *copy = NULL;
-    const char *text = "";
 
     if (!config_scope(&f->roster.settings, CONFIG_SECRETS))
         return 0;
@@ -79,15 +78,37 @@ int config_copy_secrets(struct fleet *f, struct err *e)
     if (r < 0)
         return r;
     /* A copy that is missing or damaged is made anew. */
-    if (fleet_read_file(f, SECRETS_FILE, &text, NULL) < 0 ||
-        json_parse_object(&f->a, slice_str(text), &copy, NULL) < 0)
-        copy = json_obj(&f->a);
+    struct json *copy = fleet_read_record(f, SECRETS_FILE);
     for (const struct config_key *k = config_keys; k->name; k++) {
         struct err why = {0};
         if (k->secret && copy_secret(f, &s, k->name, copy, &why) < 0)
             r = err_say(e, why.code, "%s", why.msg);
     }
-    return fleet_write_file(f, SECRETS_FILE, text_copy(&f->a, json_text(&f->a, copy)), 0600, NULL,
-                            e)
-               ?: r;
+    return fleet_write_record(f, SECRETS_FILE, copy, e) ?: r;
+}
+
+static int restore_secret(struct fleet *f, const char *key, const struct json *copy, struct err *e)
+{
+    struct arena *a = &f->a;
+    const char *wanted = text_member(a, config_scope(&f->roster.settings, CONFIG_SECRETS), key);
+    const char *path = text_fmt(a, SECRET_PATH, key);
+    const int r = *wanted ? vault_call(f, "GET", path, NULL, NULL, e) : 0;
+
+    if (r != ERR_NOT_FOUND ||
+        !slice_eq_str(json_get_str(copy, text_fmt(a, "%s.version", key)), wanted))
+        return r;
+    log_warn("upkeep", "restoring a setting that vault lacks", LOG_STR("name", key));
+    return vault_call(f, "PUT", path,
+                      text_object(a, "value", text_member(a, copy, key), "version", wanted, NULL),
+                      NULL, e);
+}
+
+int config_restore_secrets(struct fleet *f, struct err *e)
+{
+    const struct json *copy = fleet_read_record(f, SECRETS_FILE);
+    int r = 0;
+
+    for (const struct config_key *k = config_keys; r == 0 && k->name; k++)
+        r = k->secret ? restore_secret(f, k->name, copy, e) : 0;
+    return r;
 }

@@ -47,6 +47,7 @@ static const struct rule restoring[] = {
     {STEP_RESTART_STORES},
     {STEP_UNSEAL_BY_HAND},
     {STEP_REPLACE_SERVERS},
+    {STEP_WRITE_POD_NETWORK, IF_FLANNEL},
     {STEP_WRITE_CLIENT_SETTINGS},
     {STEP_START_AGENT},
     {STEP_END},

@@ -131,7 +131,7 @@ struct rule {
     unsigned needs, unless;
 };
 
-#define STEPS_MAX 32 /* A restore, which has the most, takes 24. */
+#define STEPS_MAX 32 /* A restore, which has the most, takes 25. */
 
 struct steps {
     enum step v[STEPS_MAX];

@@ -71,6 +71,9 @@ plan_step kubernetes_await_node;
 /* An API server reads the CAs for etcd only when it starts. This restarts that of this server if
  * the fleet's CAs have changed since the last call. */
 int kubernetes_follow_cas(struct fleet *f, struct err *e);
+/* Stores this server's copies of the keys of service accounts and of the signer, if vault lacks
+ * them. */
+int kubernetes_restore_keys(struct fleet *f, struct err *e);
 
 /* To systemd, Kubernetes' programs are active from the moment they are executed. These ask the API
  * server of that machine, and all programs of this machine. They return 0,

@@ -88,6 +88,20 @@ static int write_keys(struct fleet *f, struct err *e)
                                    0644, NULL, e);
 }
 
+/* Until Kubernetes has been set up on this server, it has no copies. */
+int kubernetes_restore_keys(struct fleet *f, struct err *e)
+{
+    const struct settings *s = &f->roster.settings;
+    const char *key = "", *signer = "";
+
+    if (!settings_have_kubernetes(s))
+        return 0;
+    int r = fleet_read_file(f, ACCOUNT_KEY_FILE, &key, e);
+    if (r == 0 && s->kubernetes.addons)
+        r = fleet_read_file(f, SIGNER_FILE, &signer, e);
+    return r == -ENOENT ? 0 : r ?: secrets_put_keys(f, key, signer, e);
+}
+
 /* Changes *dir only if the file exists and names a directory. */
 static int read_dir(struct fleet *f, const char *path, const char **dir, struct err *e)
 {

@@ -169,6 +169,19 @@ int secrets_make_keys(struct fleet *f, struct err *e)
                              e);
 }
 
+int secrets_put_keys(struct fleet *f, const char *account_key, const char *signer, struct err *e)
+{
+    return put_if_absent(f, KEYS_PATH,
+                         text_object(&f->a, "account_key", account_key, "signer", signer, NULL), e);
+}
+
+int secrets_check_transit_key(struct fleet *f, struct err *e)
+{
+    if (!kube_has_addon(&f->roster.settings, ADDON_ENCRYPTION))
+        return 0;
+    return vault_call(f, "GET", TRANSIT_KEY_PATH, NULL, NULL, e);
+}
+
 static int add_key(struct fleet *f, int64_t version, struct json *to, struct err *e)
 {
     const char *number = text_fmt(&f->a, "%" PRId64, version);

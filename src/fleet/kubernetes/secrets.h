@@ -34,6 +34,10 @@ int secrets_revoke_untrusted_nodes(struct fleet *f, struct err *e);
 int secrets_make_keys(struct fleet *f, struct err *e);
 /* Reads both from this server's vault, as PEM. */
 int secrets_get_keys(struct fleet *f, struct json **ret, struct err *e);
+/* Stores both, unless vault has them. The signer is "" without addons. */
+int secrets_put_keys(struct fleet *f, const char *account_key, const char *signer, struct err *e);
+/* Returns ERR_NOT_FOUND if Secrets are encrypted, and vault has lost their key. */
+int secrets_check_transit_key(struct fleet *f, struct err *e);
 
 /* Has this server's vault turn a "plaintext" in base64 into a "ciphertext", or the reverse. A
  * ciphertext comes with the "key" that has made it, as KMS_KEY_FILE has it. */

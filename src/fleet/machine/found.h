@@ -26,7 +26,8 @@ plan_step found_vault;
 plan_step found_registry;
 /* Gives flannel its network, unless etcd has one. */
 plan_step found_pod_network;
-#define NETWORK_KEY "/coreos.com/network/config"
+#define NETWORK_KEY        "/coreos.com/network/config"
+#define FLANNEL_STATE_FILE "/var/lib/stead-flannel/state.json" /* It has a copy as "config". */
 /* Enters STAGE_MEMBER, and forgets vault's keys. A join and a restore end with it too. */
 plan_step found_end;
 /* Removes the keys of vault and of the CA, which an interrupted founding may have left. */

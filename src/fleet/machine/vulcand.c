@@ -3,6 +3,7 @@
 #include <glob.h>
 #include <sys/stat.h>
 
+#include "base/log.h"
 #include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
@@ -203,6 +204,18 @@ int vulcand_share_key(struct fleet *f, struct err *e)
     if (r == 0 && strcmp(here.copy, key) != 0)
         r = install(f, key, e);
     return r < 0 ? err_wrap(e, r, "share vulcand's seal key") : 0;
+}
+
+int vulcand_restore_key(struct fleet *f, struct err *e)
+{
+    const char *key = "", *copy = "";
+    const int r = applies(f) && current(f) ? vulcand_get_key(f, &key, e) : 0;
+
+    if (r != ERR_NOT_FOUND || read_optional(f, SEAL_KEY_FILE, &copy, NULL) < 0 ||
+        !is_current(f, copy))
+        return r;
+    log_warn("upkeep", "restoring vulcand's seal key, which vault lacks");
+    return store(f, copy, e);
 }
 
 int vulcand_check_own_key(struct fleet *f, struct err *e)

@@ -18,6 +18,8 @@
 /* Makes or adopts the key, writes this server's copy, and reloads vulcand if that has changed.
  * f->roster must have come from etcd. It asks vault only when there is something to change. */
 int vulcand_share_key(struct fleet *f, struct err *e);
+/* Stores this server's copy if vault has lost the key. ERR_NOT_FOUND means that both lack it. */
+int vulcand_restore_key(struct fleet *f, struct err *e);
 /* Returns ERR_CONFIG if this server has a key of its own, and some hosts need the other key. */
 int vulcand_check_own_key(struct fleet *f, struct err *e);
 /* Gives the fleet's key from this server's vault, in f's arena. */

@@ -10,6 +10,7 @@
 #include "fleet/core/roster.h"
 
 #define PROBLEM_NO_LOGIN      "has no login in vault"
+#define PROBLEM_NO_RECORD     "has rights in etcd and vault, but no record"
 #define PROBLEM_NOT_YET_VALID "a certificate is not valid yet"
 
 enum probe_kind {

@@ -26,9 +26,9 @@ static const struct {
     [PROBE_SIGNATURE] = {"issuing a certificate",
                          "If the authority was deleted, type 'stead rotate-ca' on a server, or "
                          "wait until the servers replace it by themselves."},
-    [PROBE_BACKENDS] =
-        {"the load balancer's connection to a pod",
-         "The pod must listen at that port, and both firewalls must let it through."},
+    [PROBE_BACKENDS] = {"the load balancer's connection to a pod",
+                        "The pod must listen at that port, and both firewalls must let it through. "
+                        "If the pod is gone, remove its entry with 'stead vctl server rm'."},
     [PROBE_PORTS] = {"another machine's connection to a port",
                      "Check both firewalls. If you have closed the port on purpose, type 'stead "
                      "ready --accept' there."},

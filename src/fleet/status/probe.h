@@ -21,9 +21,9 @@ const char *probe_logins(struct fleet *f, uint64_t deadline_ns);
 /* It lists the ports that have been open. Removing it accepts those that are closed now. */
 #define PORTS_FILE STATE_DIR "/ports.json"
 
-/* Serves the path by which a machine has this one connect to it. The body may have "ports", the
- * address of the caller's "pod", and the "subnet" of its pods. Only addresses of the pods' network
- * and the caller's address in the roster are tried. */
+/* Serves the path by which a machine has this one connect to it. The body may have "ports" with
+ * whether each was open, the address of the caller's "pod", and the "subnet" of its pods. Only
+ * addresses of the pods' network and the caller's address in the roster are tried. */
 #define REACH_ROUTE "/v1/reach"
 int probe_serve_reach(struct fleet *f, const struct machine *caller, const struct json *body,
                       struct json **ret, struct err *e);

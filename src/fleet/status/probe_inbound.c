@@ -12,23 +12,27 @@
 #define PEERS_MAX 3
 /* A peer may have to start its pod, and then waits for one connection that is dropped. */
 #define PEER_MS (PROBE_ATTEMPT_MS + 1000)
+/* A firewall may drop a port of every machine, and each attempt then takes a thread this long. */
+#define NEW_PORT_MS 200
 
-static struct json *try_ports(struct fleet *f, const char *address, const struct json *wanted)
+/* Adds to `open` those of the wanted ports whose value is was_open. */
+static void try_ports(struct fleet *f, const char *address, const struct json *wanted,
+                      bool was_open, struct json *open)
 {
-    struct json *open = json_obj(&f->a);
     unsigned ports[CONNECT_PORTS_MAX];
     int errors[CONNECT_PORTS_MAX];
     size_t n = 0;
 
     json_each (port, wanted) {
-        const unsigned long number = strtoul(text_copy(&f->a, port->key), NULL, 10);
-        if (n < CONNECT_PORTS_MAX && number > 0 && number <= UINT16_MAX)
+        const char *text = text_copy(&f->a, port->key);
+        const unsigned long number = strtoul(text, NULL, 10);
+        if (n < CONNECT_PORTS_MAX && number > 0 && number <= UINT16_MAX &&
+            json_get_bool(wanted, text, false) == was_open)
             ports[n++] = (unsigned)number;
     }
-    connect_try_ports(address, ports, n, PROBE_ATTEMPT_MS, errors);
+    connect_try_ports(address, ports, n, was_open ? PROBE_ATTEMPT_MS : NEW_PORT_MS, errors);
     for (size_t i = 0; i < n; i++)
         json_set_cstr(open, text_fmt(&f->a, "%u", ports[i]), json_bool(&f->a, errors[i] == 0));
-    return open;
 }
 
 /* Pods connect from their own namespace, and a load balancer from the machine's. The first attempt
@@ -59,7 +63,7 @@ static enum probe_state try_subnet(struct fleet *f, const char *text, uint64_t d
     struct cidr network, own, subnet;
 
     if (!probe_read_subnet(f, &network, &own) || cidr_parse(slice_str(text), &subnet) < 0 ||
-        !cidr_covers(&network, &subnet)) {
+        !cidr_covers(&network, &subnet) || subnet.bits < own.bits) {
         err_say(e, ERR_MALFORMED, "it does not know that subnet of the pods' network");
         return PROBE_UNKNOWN;
     }
@@ -82,7 +86,10 @@ int probe_serve_reach(struct fleet *f, const struct machine *caller, const struc
         state = try_subnet(f, subnet, deadline_ns, &why);
     *ret = text_object(&f->a, "pod", probe_state_names[state], "why",
                        text_fmt(&f->a, "%s", why.msg), NULL);
-    json_set_cstr(*ret, "ports", try_ports(f, caller->address, json_get(body, "ports")));
+    struct json *open = json_obj(&f->a);
+    try_ports(f, caller->address, json_get(body, "ports"), true, open);
+    try_ports(f, caller->address, json_get(body, "ports"), false, open);
+    json_set_cstr(*ret, "ports", open);
     return 0;
 }
 

@@ -7,7 +7,7 @@
 #include <pwd.h>
 
 #define TCP_STATE_LISTEN 0x0a
-/* A port that has never been open keeps a peer waiting for a second, so it is tried rarely. */
+/* A port that has never been open keeps a peer waiting, so it is tried rarely. */
 #define CLOSED_KEPT_S 600
 /* A port stays in the record while nothing listens there, as during a boot. Only ports that keep
  * changing could exceed this, and the record then begins anew. */
@@ -29,19 +29,23 @@ static int is_service_user(uid_t uid)
     return -r;
 }
 
-/* The kernel prints an address as words in the machine's byte order. */
-static bool is_loopback(struct slice hex)
+/* Whether a listener at that address, which the kernel prints as words in the machine's byte order,
+ * takes connections to the machine's address in the fleet. */
+static bool serves_peers(const struct fleet *f, struct slice hex)
 {
     uint32_t words[4] = {0};
     const size_t n = MIN(hex.n / 8, ARRAY_LEN(words));
+    struct ip own = {0};
+    bool is_any = true;
 
     for (size_t i = 0; i < n; i++) {
         char word[9] = "";
         memcpy(word, hex.p + 8 * i, 8);
         words[i] = (uint32_t)strtoul(word, NULL, 16);
+        is_any &= words[i] == 0;
     }
     const struct ip ip = ip_from_bytes(slice_of(words, n * sizeof *words));
-    return ip_is_loopback(&ip);
+    return is_any || (ip_parse(slice_str(f->self.address), &own) == 0 && ip_eq(&ip, &own));
 }
 
 /* After its heading, the kernel lists all listening sockets, and only then the connections. */
@@ -63,10 +67,9 @@ static int add_listeners(struct fleet *f, const char *path, struct json *ports, 
             continue;
         if (strtoul(fields[STATE], NULL, 16) != TCP_STATE_LISTEN)
             break;
-        if (!is_loopback(slice_of(fields[LOCAL], (size_t)(port - fields[LOCAL]))))
-            r = is_service_user((uid_t)strtoul(fields[USER], NULL, 10));
-        else
-            r = 0;
+        if (!serves_peers(f, slice_of(fields[LOCAL], (size_t)(port - fields[LOCAL]))))
+            continue;
+        r = is_service_user((uid_t)strtoul(fields[USER], NULL, 10));
         if (r > 0)
             json_set_cstr(ports, text_fmt(&f->a, "%lu", strtoul(port + 1, NULL, 16)),
                           json_null(&f->a));
@@ -89,8 +92,9 @@ static int choose_ports(struct fleet *f, const struct json *known, struct json *
         const char *number = text_copy(&f->a, port->key);
         const int64_t tried_s = json_get_i64(known, number, 0);
         const bool is_recent = tried_s <= fleet_now_s() && tried_s > fleet_now_s() - CLOSED_KEPT_S;
-        if (json_get_bool(known, number, false) || !is_recent)
-            json_set(due, port->key, json_null(&f->a));
+        const bool was_open = json_get_bool(known, number, false);
+        if (was_open || !is_recent)
+            json_set(due, port->key, json_bool(&f->a, was_open));
     }
     return r;
 }

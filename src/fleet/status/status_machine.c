@@ -200,7 +200,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     if (round.n && !own->n && j->quorum && j->vault_serves)
         add_problem(j, row, r->machine,
                     text_fmt(j->a, "the agent's work fails: %s", status_clean(j->a, round)),
-                    ASK_DOCTOR);
+                    status_advice(status_clean(j->a, round)) ?: ASK_DOCTOR);
     const char *warning = status_clean(j->a, json_get_str(r->json, "warning"));
     if (*warning && !own->n && j->quorum)
         add_problem(j, row, r->machine, warning, status_advice(warning) ?: ASK_DOCTOR);

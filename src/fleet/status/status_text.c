@@ -5,6 +5,7 @@
 
 #define ASK_ACME                 "'stead vctl acme ls' there says why. Mend that, and type 'stead vctl acme retry'."
 #define IF_DELETED               "If its user was deleted, type 'stead repair' on a server."
+#define SEE_DELETED              "See \"Deleted objects\" in docs/guides/troubleshooting.md."
 #define TEXT_MAX                 200 /* bytes of a foreign text: two or three lines of a screen */
 #define RENEWED_IF_DATE_IS_RIGHT "If the date is right, it is renewed once vault is unsealed."
 
@@ -38,6 +39,8 @@ const char *status_advice(const char *problem)
         const char *pattern, *advice;
     } table[] = {
         {"* " PROBLEM_NO_LOGIN, "Type 'stead repair' on a server."},
+        {"* " PROBLEM_NO_RECORD, SEE_DELETED},
+        {"*etcd has no key /stead/fleet/settings*", "Type 'stead repair' on a server."},
         {"* reports: the server * is refused*",
          "Remove it from its backend, or add it to the setting vulcand.allowServers."},
         {"its firewall was opened without *", "Type 'stead firewall --apply' there."},
@@ -52,6 +55,7 @@ const char *status_advice(const char *problem)
         {"* is a second cluster*",
          "See \"A server without its data\" in docs/guides/troubleshooting.md."},
         {"a former address *", "Correct its --dns and restart it, or delete it in Kubernetes."},
+        {"flanneld reports: there is no key *", "Type 'stead repair' on a server."},
         {"flanneld reports: *", "'journalctl -u stead-flanneld' there has its log."},
         {"vulcand reports: ACME *", ASK_ACME},
         {"vulcand reports: * has expired: acme/*", ASK_ACME},

@@ -9,6 +9,7 @@
 #include "vulcand/proxy/exchange.h"
 #include "vulcand/proxy/fetch.h"
 #include "vulcand/proxy/pool.h"
+#include "vulcand/proxy/sockets.h"
 #include "vulcand/routing/live.h"
 
 #define PROBE_PATH     "/.well-known/stead-probe"
@@ -33,14 +34,13 @@ struct exchange_probe {
 /* A proxy on this machine would lend its address to strangers. */
 static bool comes_from_this_machine(struct exchange *x)
 {
-    const struct request_view view = peer_view(x->peer);
     struct ip ip;
 
     if (forward_has_passed_proxy(x->request.fields, x->request.n_fields) ||
         x->peer->listener->proxy_protocol != MODEL_PROXY_NONE ||
-        ip_parse(slice_str(view.client_ip), &ip) < 0)
+        ip_parse(slice_str(x->peer->ip), &ip) < 0)
         return false;
-    return ip_is_loopback(&ip) || slice_eq_str(slice_str(view.local_ip), view.client_ip);
+    return socket_is_own_address(&ip) > 0;
 }
 
 static int aim_at_pod(struct exchange *x, struct slice address)
@@ -58,14 +58,17 @@ static int aim_at_pod(struct exchange *x, struct slice address)
                        &x->probe->targets[0].upstream, &(struct err){0});
 }
 
-/* Tenants choose the servers of Kubernetes, and may close them to vulcand on purpose. */
+/* A backend without a frontend has no clients. Tenants choose the servers of Kubernetes, and may
+ * close them to vulcand on purpose. */
 static bool is_stored_in(const struct live_server *s, const struct cidr *network)
 {
     const struct model_server *server = &s->settings->object->server;
     struct ip ip;
 
-    return server->traffic != MODEL_UDP && !model_id_is_kube(slice_str(s->key)) &&
-           ip_parse(slice_str(server->host), &ip) == 0 && cidr_contains(network, &ip);
+    if (list_empty(&s->backend->frontends) || model_id_is_kube(slice_str(s->key)))
+        return false;
+    return server->traffic != MODEL_UDP && ip_parse(slice_str(server->host), &ip) == 0 &&
+           cidr_contains(network, &ip);
 }
 
 /* This is reservoir sampling, so each server has the same chance. */
