@@ -310,6 +310,22 @@ static void wrong_policies_leave_a_server_that_ends_them(void **state)
     assert_true(suspensions > 100);
 }
 
+static void unknown_words_fail_until_the_machine_passes(void **state)
+{
+    struct machine *m = &w.machines[3];
+
+    found(3, 9);
+    m->known = json_obj(&w.a);
+    struct json *part = roster_part(&w.a, m->known, "attestation");
+    json_set_cstr(part, "logins", json_cstr(&w.a, "new"));
+    json_set_cstr(roster_part(&w.a, part, "votes"), "m0",
+                  text_object(&w.a, "verdict", "new", NULL));
+    assert_int_equal(machine_vote(m, "m0"), VERDICT_SILENT);
+    assert_true(machine_is_suspended(m));
+    assert_int_equal(suspended_after(5), 0);
+    assert_int_equal(machine_vote(m, "m0"), VERDICT_PASSED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -321,6 +337,7 @@ int main(void)
         cmocka_unit_test(a_suspension_waits_until_the_others_have_passed_again),
         cmocka_unit_test(suspension_is_the_operators_choice),
         cmocka_unit_test(lost_votes_restore_nobody),
+        cmocka_unit_test(unknown_words_fail_until_the_machine_passes),
         cmocka_unit_test(removals_leave_no_majority_of_servers_suspended),
         cmocka_unit_test(random_failures_keep_the_limits_and_heal),
         cmocka_unit_test(a_faulty_minority_of_servers_neither_suspends_nor_saves_a_machine),

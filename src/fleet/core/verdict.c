@@ -37,12 +37,12 @@ struct verdict_times verdict_times(struct arena *a, const struct settings *s)
                                   period_ms * GRACE_PERIODS, suspend_ms};
 }
 
-static int index_or_zero(const char *const *names, struct slice name)
+static int index_or(const char *const *names, struct slice name, int unknown)
 {
     for (int i = 0; names[i]; i++)
         if (slice_eq_str(name, names[i]))
             return i;
-    return 0;
+    return unknown;
 }
 
 static const struct json *attestation_of(const struct machine *m)
@@ -57,7 +57,9 @@ static const struct json *vote_of(const struct machine *m, const char *server)
 
 enum logins machine_logins(const struct machine *m)
 {
-    return index_or_zero(logins_names, json_get_str(attestation_of(m), "logins"));
+    if (!json_get(attestation_of(m), "logins"))
+        return LOGINS_ACTIVE;
+    return index_or(logins_names, json_get_str(attestation_of(m), "logins"), LOGINS_SUSPENDED);
 }
 
 bool machine_is_suspended(const struct machine *m)
@@ -72,7 +74,10 @@ int64_t machine_epoch(const struct machine *m)
 
 enum verdict machine_vote(const struct machine *m, const char *server)
 {
-    return index_or_zero(verdict_names, json_get_str(vote_of(m, server), "verdict"));
+    const struct json *vote = vote_of(m, server);
+
+    return vote ? index_or(verdict_names, json_get_str(vote, "verdict"), VERDICT_SILENT)
+                : VERDICT_PASSED;
 }
 
 bool machine_vote_has_reason(struct arena *a, const struct machine *m, const char *server,

@@ -8,6 +8,8 @@
  *
  * A machine's record may have `attestation`, with `votes` (a `verdict` and a `reason` by the
  * server's name), `logins` (an enum logins), and `epoch`, which counts suspensions and their ends.
+ * A verdict that this release does not know counts as silence, and unknown logins as suspended.
+ * Challenges that the machine passes end both.
  */
 #ifndef FLEET_VERDICT_H
 #define FLEET_VERDICT_H
