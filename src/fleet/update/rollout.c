@@ -31,7 +31,14 @@ struct update_progress update_progress_read(struct arena *a, const struct json *
 
 struct update_progress update_progress_of(struct arena *a, const struct machine *m)
 {
-    return update_progress_read(a, json_get(m->known, "update"));
+    const struct json *obj = json_get(m->known, "update");
+    struct update_progress p = update_progress_read(a, obj);
+
+    if (obj && !slice_eq_str(json_get_str(obj, "phase"), update_phase_names[p.phase])) {
+        p.phase = UPDATE_TRIAL;
+        p.reason = "this release does not know its phase";
+    }
+    return p;
 }
 
 struct json *update_progress_json(struct arena *a, const struct update_progress *p)
@@ -143,7 +150,7 @@ static void end_turns(struct arena *a, struct rollout *r, const struct roster *r
     for (size_t i = 0; i < r->n_turns; i++) {
         const struct machine *m = roster_find_name(roster, r->turns[i]);
         const struct update_progress p =
-            update_progress_read(a, m ? json_get(m->known, "update") : NULL);
+            m ? update_progress_of(a, m) : update_progress_read(a, NULL);
         if (!m || m->removing)
             r->reason = text_fmt(a, "%s was removed during its turn", r->turns[i]);
         else if (is_in(r, &p, UPDATE_FAILED))

@@ -61,6 +61,7 @@ struct rollout {
 
 /* obj may be NULL. What cannot be read has the phase UPDATE_UNSUPPORTED. */
 struct update_progress update_progress_read(struct arena *a, const struct json *obj);
+/* A stored phase that this release does not know is UPDATE_TRIAL, for which a roll-out waits. */
 struct update_progress update_progress_of(struct arena *a, const struct machine *m);
 struct json *update_progress_json(struct arena *a, const struct update_progress *p);
 

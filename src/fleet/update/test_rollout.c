@@ -146,6 +146,19 @@ static void a_machines_words_are_short_and_printable(void **state)
     assert_int_equal(strlen(p.reason), ROLLOUT_REASON_MAX);
 }
 
+static void a_rollout_waits_for_a_machine_with_an_unknown_phase(void **state)
+{
+    const struct roster roster = roster_of("Dd");
+
+    json_set_cstr(json_get(roster.machines[1].known, "update"), "phase", json_cstr(&arena, "new"));
+    for (size_t turns = 0; turns < 2; turns++) {
+        struct rollout r = running(1, turns ? "1" : "");
+        assert_null(rollout_advance(&arena, &r, &roster));
+        assert_int_equal(r.state, ROLLOUT_RUNNING);
+        assert_int_equal(r.n_turns, turns);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -154,6 +167,7 @@ int main(void)
         cmocka_unit_test(skipped_machines_get_no_turn_and_hold_up_nobody),
         cmocka_unit_test(the_settings_keep_a_rollout),
         cmocka_unit_test(a_machines_words_are_short_and_printable),
+        cmocka_unit_test(a_rollout_waits_for_a_machine_with_an_unknown_phase),
     };
 
     arena_init(&arena, ARENA_MAX);
