@@ -75,6 +75,12 @@ static bool is_fingerprint(const char *s)
     return strlen(s) == 64 && consists_of(s, "0123456789abcdef");
 }
 
+/* Read as false, such a flag would lift a restriction. */
+static bool is_damaged_flag(const struct json *obj, const char *key)
+{
+    return json_get(obj, key) && json_get(obj, key)->kind != JSON_BOOL;
+}
+
 int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct err *e)
 {
     const struct json *tpm = json_get(obj, "tpm");
@@ -89,6 +95,8 @@ int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct 
     if (machine_check_name(ret->name, e) < 0 || machine_check_address(ret->address, e) < 0 ||
         role_parse(text_member(a, obj, "role"), &ret->role, e) < 0)
         return ERR_MALFORMED;
+    if (is_damaged_flag(obj, "removing"))
+        return err_say(e, ERR_MALFORMED, "the record of machine %s is damaged", ret->name);
     if (tpm)
         ret->tpm =
             (struct machine_tpm){text_member(a, tpm, "ek"), text_member(a, tpm, "release"),
@@ -137,6 +145,7 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
         ret->cert_ttl_s > YEAR_S || !cidr_valid(slice_str(ret->pod_network)) ||
         (*second && !cidr_valid(slice_str(second))) || !ret->services ||
         ret->services->kind != JSON_ARR || (trust && ret->trust.serial <= 0) ||
+        is_damaged_flag(obj, "trusted") || is_damaged_flag(obj, "manual_unseal") ||
         !consists_of(ret->kubernetes.issuer, "0123456789abcdef-") ||
         (settings_have_kubernetes(ret) && settings_check_dir(ret->kubernetes.dir, e) < 0))
         return err_say(e, ERR_MALFORMED, "the fleet's settings are incomplete or damaged");

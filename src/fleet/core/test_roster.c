@@ -59,6 +59,20 @@ static void a_worker_sees_the_servers_and_itself_with_unknown_members(void **sta
     assert_true(settings_have_service(&seen.settings, "later"));
 }
 
+static void a_restriction_of_the_wrong_type_is_refused(void **state)
+{
+    static const char *const flags[] = {"removing", "trusted", "manual_unseal"};
+    struct fleet *f = *state;
+    struct roster seen;
+
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        struct json *obj = json_clone(&f->a, roster_json(&f->a, &f->roster, &f->self));
+        json_set_cstr(i ? json_get(obj, "settings") : json_get(obj, "machines")->first, flags[i],
+                      json_cstr(&f->a, "true"));
+        assert_int_equal(roster_read(&f->a, obj, &seen, NULL), ERR_MALFORMED);
+    }
+}
+
 static void unknown_members_of_kubernetes_are_written_back(void **state)
 {
     struct fleet *f = *state;
@@ -282,6 +296,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_worker_sees_the_servers_and_itself_with_unknown_members),
         cmocka_unit_test(unknown_members_of_kubernetes_are_written_back),
+        cmocka_unit_test(a_restriction_of_the_wrong_type_is_refused),
         cmocka_unit_test(names_and_addresses_are_safe_in_paths_and_files),
         cmocka_unit_test(a_new_machine_takes_nothing_from_another),
         cmocka_unit_test(a_machine_has_no_address_of_the_pods),

@@ -26,7 +26,7 @@ static const char *state_of(enum record_kind kind, const struct json *record, in
         return "unchecked";
     if (json_get_i64(record, "failed", 1) != 0)
         return "failed";
-    if (json_get_i64(record, "drifted", 0) != 0)
+    if (json_get(record, "drifted") && json_get_i64(record, "drifted", 1) != 0)
         return "drifted";
     if (json_get_i64(record, "time_s", 0) < now_s - OLD_S)
         return "old";
