@@ -126,7 +126,7 @@ static void put_ready(struct scrape *s, struct fleet *f)
     static bool ready;
 
     if (clock_mono_ns(&clock_system) >= kept_until_ns) {
-        ready = report_check(report_make(f), &(struct err){0}) == 0;
+        ready = report_check(report_make(f, REPORT_PLAIN), &(struct err){0}) == 0;
         kept_until_ns = clock_mono_ns(&clock_system) + READY_KEPT_NS;
     }
     put_gauge(s, PREFIX "ready",
@@ -136,16 +136,16 @@ static void put_ready(struct scrape *s, struct fleet *f)
 
 static void put_backup(struct scrape *s, struct fleet *f)
 {
-    const struct json *backup = report_last_backup(f);
+    const struct backup_record backup =
+        report_read_backup(&f->a, report_last_backup(f), fleet_now_s());
 
     put_gauge(s, PREFIX "backup_failed", "Whether this server's last backup has failed.",
-              json_get_i64(backup, "failed_s", 0) != 0);
-    if (!json_get_i64(backup, "time_s", 0))
+              backup.failed_s != 0);
+    if (!backup.time_s)
         return;
     put_gauge(s, PREFIX "backup_timestamp_seconds", "When the last verified backup was made.",
-              json_get_i64(backup, "time_s", 0));
-    put_gauge(s, PREFIX "backup_size_bytes", "The size of that backup.",
-              json_get_i64(backup, "size", 0));
+              backup.time_s);
+    put_gauge(s, PREFIX "backup_size_bytes", "The size of that backup.", backup.size);
 }
 
 static void put_verdicts(struct scrape *s, const struct fleet *f)

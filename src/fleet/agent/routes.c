@@ -54,7 +54,7 @@ static int roster(struct fleet *f, const struct request *rq, struct json **ret, 
 
 static int report(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
-    *ret = report_make_kind(f, report_kind_of(rq->body));
+    *ret = report_make_json(f, report_kind_of(rq->body));
     json_set_cstr(*ret, "agent_problem", json_cstr(rq->a, rq->problem));
     json_set_cstr(*ret, "attestation_problem", json_cstr(rq->a, rq->unattested));
     json_set_cstr(*ret, "attestation_refused", json_bool(rq->a, rq->refused));

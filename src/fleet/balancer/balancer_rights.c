@@ -77,7 +77,7 @@ int balancer_check_setting(struct fleet *f, const char *key, const char *value, 
     const struct report *reports = report_gather(f, workers ? ROLE_WORKER : ROLE_SERVER, &n);
     for (size_t i = 0; i < n; i++) {
         const struct machine *m = reports[i].machine;
-        if (reports[i].json && !json_get(reports[i].json, "floating") &&
+        if (reports[i].content->present && !reports[i].content->floating &&
             (m->role == ROLE_SERVER || names_have(value, m->name)))
             return err_say(e, ERR_CONFIG,
                            "%s has an older release, or lacks the package stead-vulcand", m->name);

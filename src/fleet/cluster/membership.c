@@ -294,23 +294,23 @@ int membership_promote(struct fleet *f, struct err *e)
 /* With storage in etcd, a standby has to write there to take over. */
 static bool is_locked_out(const struct fleet *f, const struct report *r)
 {
-    const struct json *alarms = json_get(json_get(r->json, "etcd"), "alarms");
+    const struct json *alarms = r->content->etcd.alarms;
 
     return f->roster.settings.storage == STORAGE_ETCD &&
-           ((alarms && alarms->n) || json_get(r->json, "vault_warning"));
+           ((alarms && alarms->n) || r->content->vault.warning);
 }
 
 static struct server_state state_of(struct fleet *f, const struct report *r)
 {
-    const struct slice vault = json_get_str(r->json, "vault");
-    const bool can_take_over = slice_eq_str(vault, "standby") && !is_locked_out(f, r);
+    const struct machine_report *c = r->content;
+    const bool can_take_over = c->vault.mode == VAULT_STANDBY && !is_locked_out(f, r);
 
     return (struct server_state){
         r->machine,
-        .disk_full = (uint64_t)json_get_i64(r->json, "disk_free", INT64_MAX) < SPACE_MIN,
-        .vault_serves = !json_get_bool(r->json, "vault_fails", false) &&
-                        (slice_eq_str(vault, "active") || can_take_over),
-        .api_serves = r->json && kubernetes_check_api(f, r->machine, &(struct err){0}) == 0,
+        .disk_full = report_disk_is_full(c, DISK_ETCD),
+        .vault_serves =
+            !c->unreadable && !c->vault_fails && (c->vault.mode == VAULT_ACTIVE || can_take_over),
+        .api_serves = c->present && kubernetes_check_api(f, r->machine, &(struct err){0}) == 0,
     };
 }
 

@@ -108,7 +108,7 @@ static bool check_membership(struct doctor *d)
         doctor_problem(d, "Mend first what else is found here.", "%s", e.msg);
     for (size_t i = 0; i < d->n_servers; i++) {
         refusing += d->servers[i].code == ERR_USER_NOT_FOUND;
-        knowing += d->servers[i].json != NULL;
+        knowing += d->servers[i].content->present;
     }
     if (d->f->stage == STAGE_MEMBER && refusing && !knowing)
         doctor_problem(d,
@@ -117,9 +117,9 @@ static bool check_membership(struct doctor *d)
                        "the servers do not know this machine");
     for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
         if (is_self(d, r))
-            id = text_member(&d->f->a, r->json, "machine_id");
+            id = r->content->machine_id ?: "";
     for (const struct report *r = d->reports; *id && r < d->reports + d->n_reports; r++)
-        if (!is_self(d, r) && slice_eq_str(json_get_str(r->json, "machine_id"), id) &&
+        if (!is_self(d, r) && strcmp(r->content->machine_id ?: "", id) == 0 &&
             twins++ < PEERS_NAMED_MAX)
             doctor_warning(d,
                            "On the copy, while the reboot lock is free: 'systemd-id128 new "
@@ -129,13 +129,13 @@ static bool check_membership(struct doctor *d)
     return true;
 }
 
-/* Returns NULL unless this machine is a member. */
-static const struct json *own_report(const struct doctor *d)
+/* It is not present unless this machine is a member. */
+static const struct machine_report *own_report(const struct doctor *d)
 {
     for (size_t i = 0; d->f->stage == STAGE_MEMBER && i < d->n_reports; i++)
         if (is_self(d, &d->reports[i]))
-            return d->reports[i].json;
-    return NULL;
+            return d->reports[i].content;
+    return report_read(&d->f->a, d->f->self.role, NULL);
 }
 
 static void say_findings(struct doctor *d, const struct json *findings)
@@ -150,27 +150,27 @@ static void say_findings(struct doctor *d, const struct json *findings)
 
 static bool check_probes(struct doctor *d)
 {
-    const struct json *report = own_report(d);
+    const struct machine_report *report = own_report(d);
 
-    if (report && status_probe_state(report, PROBE_WRITE) == PROBE_NONE)
+    if (report->present && report->probes[PROBE_WRITE].state == PROBE_NONE)
         doctor_warning(d, "They need working services, and an agent of this release.",
                        "not checked: the probes");
     say_findings(d, status_find_in_probes(&d->f->a, report));
-    return report;
+    return report->present;
 }
 
 /* Those that are awaited are among the report's problems, so "ok" is said only without any. */
 static bool check_apps(struct doctor *d)
 {
-    const struct json *report = own_report(d);
+    const struct machine_report *report = own_report(d);
 
     say_findings(d, status_find_in_apps(&d->f->a, report));
-    json_each (app, json_get(report, "apps_starting")) {
-        const char *text = status_clean(&d->f->a, app->text);
+    json_each (app, report->apps_starting) {
+        const char *text = text_copy(&d->f->a, app->text);
         json_add(d->said, json_cstr(&d->f->a, text));
         doctor_warning(d, "", "%s", text);
     }
-    return json_get(report, "apps_failing") && report_check(report, &(struct err){0}) == 0;
+    return report->apps_failing && report_check(report, &(struct err){0}) == 0;
 }
 
 /* For these, the earlier checks have said the same together with its cause. */
@@ -241,7 +241,7 @@ static bool check_clock(struct doctor *d)
     bool compared = d->n_servers == 0;
     for (size_t i = 0; i < d->n_servers; i++) {
         const int64_t skew_s = status_clock_skew_s(&d->servers[i]);
-        compared |= d->servers[i].json != NULL;
+        compared |= d->servers[i].content->present;
         if (skew_s > CLOCK_SKEW_MAX_S || skew_s < -CLOCK_SKEW_MAX_S)
             doctor_problem(d, advice, "this machine's clock is %s %s that of %s",
                            status_span(&d->f->a, skew_s), skew_s > 0 ? "behind" : "ahead of",
@@ -261,12 +261,13 @@ static bool check_versions(struct doctor *d)
     size_t n = 0;
 
     for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++) {
-        const struct slice version = json_get_str(r->json, "version");
-        if (r->json && !stead_is_own_release(version) && n++ < PEERS_NAMED_MAX)
+        const char *version = r->content->version;
+        if (r->content->present && !stead_is_own_release(slice_str(version)) &&
+            n++ < PEERS_NAMED_MAX)
             doctor_warning(
                 d, "Install the newer release everywhere, and type 'stead upgrade' on a server.",
-                "%s runs the release %s, and this program is %s", r->machine->name,
-                status_clean(&d->f->a, version), stead_version);
+                "%s runs the release %s, and this program is %s", r->machine->name, version,
+                stead_version);
     }
     return d->n_reports;
 }
@@ -281,7 +282,7 @@ static void greet(struct doctor *d, const struct machine *m)
     *r = (struct report){m, .asked_s = fleet_now_s()};
     r->code = api_hello(d->f, m->address, HELLO_TIMEOUT_MS, &hello, &e);
     r->received_s = fleet_now_s();
-    r->json = hello;
+    r->content = report_read(&d->f->a, m->role, hello);
     r->failure = r->code < 0 ? text_fmt(&d->f->a, "%s", e.msg) : NULL;
     if (hello && !slice_eq_str(json_get_str(hello, "role"), role_names[ROLE_SERVER])) {
         doctor_problem(d, "Give the address of a server.", "%s is a worker", m->name);

@@ -51,9 +51,9 @@ static int unseal_one(struct fleet *f, void *delivery, struct err *e)
 
 static bool is_unsealed(const struct report *report)
 {
-    const struct slice state = json_get_str(report->json, "vault");
+    const enum vault_mode mode = report->content->vault.mode;
 
-    return state.n && !slice_eq_str(state, "sealed") && !slice_eq_str(state, "down");
+    return mode == VAULT_WAITING || mode == VAULT_STANDBY || mode == VAULT_ACTIVE;
 }
 
 /* A sealed vault may be the first sign that this server has booted something else. */

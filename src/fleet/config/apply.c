@@ -59,7 +59,8 @@ static int keep_if_healthy(struct fleet *f, void *applying, struct err *e)
     /* Renewing the lock also shows that etcd still takes writes. */
     if (r == 0 && slice_eq_str(json_get_str(response, "trial"), TRIAL_RUNNING))
         r = check_health(f, ap, e) ?: rolling_lock(f, &ap->ro, e) ?: send_action(f, ap, "keep", &response, e);
-    if (r < 0 || (!ap->trial_open && !config_differs(&f->a, &ap->wanted, m, ap->service, response)))
+    if (r < 0 || (!ap->trial_open && !config_differs(&f->a, &ap->wanted, m, ap->service,
+                                                     json_get(response, "config"))))
         return r;
     return err_say(e, ap->trial_open ? ERR_UNAVAILABLE : ERR_CONFIG,
                    "%s: %s does not run with the new settings; 'journalctl -u %s -u stead-config' "
@@ -136,7 +137,8 @@ static int find_due(struct fleet *f, struct applying *ap, struct err *e)
                 return r;
             state = response;
         }
-        *due = *due && config_differs(&f->a, &ap->wanted, m, ap->service, state);
+        *due =
+            *due && config_differs(&f->a, &ap->wanted, m, ap->service, json_get(state, "config"));
     }
     return 0;
 }

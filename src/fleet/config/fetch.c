@@ -20,12 +20,11 @@
  */
 static const struct config_service *next_due(struct fleet *f, const struct config_service *last)
 {
-    struct json *report = json_obj(&f->a);
+    const struct json *digests = config_report(f);
 
-    json_set_cstr(report, "config", config_report(f));
     for (const struct config_service *s = last ? last + 1 : config_services; s->name; s++)
-        if (!s->is_store && json_get(json_get(report, "config"), s->name) &&
-            config_differs(&f->a, &f->roster.settings, &f->self, s, report))
+        if (!s->is_store && json_get(digests, s->name) &&
+            config_differs(&f->a, &f->roster.settings, &f->self, s, digests))
             return s;
     return NULL;
 }
@@ -41,7 +40,7 @@ static int begin(struct fleet *f, const struct config_service *s, struct err *e)
     log_info("agent", "taking the settings that this machine has missed",
              LOG_STR("service", s->name));
     /* A setting that fails is undone, and is not tried again before the next boot. */
-    return fleet_write_record(f, BEFORE_FILE, report_make_kind(f, REPORT_IN_TURN), e) ?: fleet_write_file(f, PROGRESS_FILE, s->name, 0600, NULL, e)
+    return fleet_write_record(f, BEFORE_FILE, report_make_json(f, REPORT_IN_TURN), e) ?: fleet_write_file(f, PROGRESS_FILE, s->name, 0600, NULL, e)
                ?: config_trial_serve(f, body, &state, e);
 }
 
@@ -49,8 +48,8 @@ static int confirm_if_healthy(struct fleet *f, struct err *e)
 {
     struct json *state = NULL;
 
-    if (regression_check(&f->a, &f->self, fleet_read_record(f, BEFORE_FILE),
-                         report_make_kind(f, REPORT_IN_TURN), &(struct err){0}) < 0)
+    if (regression_check(&f->a, report_read(&f->a, f->self.role, fleet_read_record(f, BEFORE_FILE)),
+                         report_make(f, REPORT_IN_TURN), &(struct err){0}) < 0)
         return 0;
     return config_trial_serve(f, text_object(&f->a, "action", "keep", NULL), &state, e);
 }

@@ -91,9 +91,9 @@ struct json *config_report(struct fleet *f)
 }
 
 bool config_differs(struct arena *a, const struct settings *s, const struct machine *m,
-                    const struct config_service *service, const struct json *report)
+                    const struct config_service *service, const struct json *digests)
 {
-    const struct slice digest = json_get_str(json_get(report, "config"), service->name);
+    const struct slice digest = json_get_str(digests, service->name);
     const char *lines;
 
     if (config_render(a, s, m->role, service, &lines, NULL) == 0 &&
@@ -103,12 +103,12 @@ bool config_differs(struct arena *a, const struct settings *s, const struct mach
 }
 
 const char *config_describe_drift(struct arena *a, const struct settings *s,
-                                  const struct machine *m, const struct json *report)
+                                  const struct machine *m, const struct json *digests)
 {
     const char *names = "";
 
     for (const struct config_service *service = config_services; service->name; service++)
-        if (config_differs(a, s, m, service, report))
+        if (config_differs(a, s, m, service, digests))
             names = text_join(a, names, ", ", service->name);
     return *names ? text_fmt(a, "its settings of %s differ from the fleet's", names) : NULL;
 }

@@ -28,11 +28,11 @@ void config_plan_repair(struct plan *p, const struct service *file);
 
 /* Returns the member "config" of a report: the digest of each service whose file can be read. */
 struct json *config_report(struct fleet *f);
-/* Whether a machine with this report runs the service with other lines than s has. It is pure. */
+/* Whether a machine with these digests runs the service with other lines than s has. It is pure. */
 bool config_differs(struct arena *a, const struct settings *s, const struct machine *m,
-                    const struct config_service *service, const struct json *report);
+                    const struct config_service *service, const struct json *digests);
 /* Returns a sentence that names all such services, or NULL. It is pure. */
 const char *config_describe_drift(struct arena *a, const struct settings *s,
-                                  const struct machine *m, const struct json *report);
+                                  const struct machine *m, const struct json *digests);
 
 #endif

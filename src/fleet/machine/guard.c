@@ -11,6 +11,7 @@
 #include "fleet/machine/standalone.h"
 #include "fleet/network/move_files.h"
 #include "fleet/rights/worker_rights.h"
+#include "fleet/status/report_read.h"
 #include "wire/config/hcl.h"
 
 #define FINDING_FILE  RUN_DIR "/%s-finding"
@@ -156,25 +157,24 @@ void guard_add_problems(struct fleet *f, struct json *problems)
 }
 
 /* Only a report of release 0.3 lacks "config", and without a leader no role can be read. */
-static bool was_downgraded(const struct machine *m, const struct json *report)
+static bool was_downgraded(const struct machine *m, const struct machine_report *report)
 {
     cleanup_fleet struct fleet f;
 
     fleet_init(&f);
-    return !json_get(report, "config") &&
-           !slice_eq_str(json_get_str(json_get(report, "etcd"), "leader"), "0") &&
+    return !report->config && report->etcd.leader &&
            fleet_load_member(&f, ROLE_SERVER, &(struct err){0}) == 0 &&
            worker_rights_ignored_by(&f, m);
 }
 
 void guard_correct_report(struct fleet *f, const struct machine *m, struct json *report)
 {
-    const struct json *etcd = m->role == ROLE_SERVER ? json_get(report, "etcd") : NULL;
-    struct json *known = etcd ? json_get(report, "problems") : NULL;
-
-    if (known && known->kind == JSON_ARR && was_downgraded(m, report))
-        json_add(known, json_cstr(&f->a, DIVERGING));
-    if (!etcd || !slice_eq(json_get_str(etcd, "id"), json_get_str(etcd, "leader")) ||
+    if (m->role != ROLE_SERVER)
+        return;
+    const struct machine_report *read = report_read(&f->a, m->role, report);
+    if (read->problems && was_downgraded(m, read))
+        json_add(json_get(report, "problems"), json_cstr(&f->a, DIVERGING));
+    if (!read->has_etcd || read->etcd.id != read->etcd.leader ||
         etcd_is_second(f, m->address, &(struct err){0}) <= 0)
         return;
     /* Its other problems follow from this one. */

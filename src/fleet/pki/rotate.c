@@ -57,12 +57,12 @@ int rotate_is_needed(struct fleet *f, struct err *e)
                ?: is_dead(f, f->roster.settings.issuer, cas.end_s[0], e);
 }
 
-static bool trusts_exactly(struct fleet *f, const struct json *report, STACK_OF(X509) * cas)
+static bool trusts_exactly(struct fleet *f, const struct machine_report *report,
+                           STACK_OF(X509) * cas)
 {
-    const struct json *trusted = json_get(report, "trusted_cas");
     int i = 0;
 
-    json_each (ca, trusted) {
+    json_each (ca, report->trusted_cas) {
         if (i >= sk_X509_num(cas) ||
             !slice_eq_str(ca->text, cert_fingerprint(f, sk_X509_value(cas, i))))
             return false;
@@ -71,12 +71,12 @@ static bool trusts_exactly(struct fleet *f, const struct json *report, STACK_OF(
     return i == sk_X509_num(cas);
 }
 
-static bool has_only_certificates_from(struct fleet *f, const struct json *report, const char *ca)
+static bool has_only_certificates_from(const struct machine_report *report, const char *ca)
 {
-    json_each (cert, json_get(report, "certificates")) {
-        const struct identity *id = identity_find(text_copy(&f->a, cert->key));
+    for (size_t i = 0; i < report->n_certs; i++) {
+        const struct identity *id = identity_find(report->certs[i].name);
         /* Kubernetes has a CA of its own, which stays. */
-        if (!(id && id->kubernetes) && !slice_eq_str(json_get_str(cert, "ca"), ca))
+        if (!(id && id->kubernetes) && strcmp(report->certs[i].ca, ca) != 0)
             return false;
     }
     return true;
@@ -112,9 +112,11 @@ static int check_machines(struct fleet *f, bool dead, struct err *e)
         if (r->failure)
             return err_say(e, ERR_UNAVAILABLE,
                            "the server %s does not respond: bring it back, or remove it", name);
-        if (!trusts_exactly(f, r->json, cas))
+        if (!dead && r->content->unreadable)
+            return err_say(e, ERR_UNAVAILABLE, "%s: %s", name, r->content->unreadable);
+        if (!trusts_exactly(f, r->content, cas))
             return err_say(e, ERR_UNAVAILABLE, "%s does not have the list of CAs yet", name);
-        if (!dead && !has_only_certificates_from(f, r->json, issuer))
+        if (!dead && !has_only_certificates_from(r->content, issuer))
             return err_say(e, ERR_UNAVAILABLE, "%s has not renewed its certificates yet", name);
     }
     return 0;

@@ -51,7 +51,7 @@ static void observe_stores(const struct world *w, const struct host *h, struct f
         facts->vault.mode = h == w->active ? VAULT_ACTIVE : VAULT_STANDBY;
 }
 
-struct json *check_report(struct world *w, struct host *h)
+const struct machine_report *check_report(struct world *w, struct host *h)
 {
     const bool server = h->files.role == ROLE_SERVER, starts = w->tick < h->memory.app_serves_at;
     const struct unit_fact unit = {"stead-flanneld",
@@ -86,7 +86,7 @@ struct json *check_report(struct world *w, struct host *h)
         observe_stores(w, h, &facts);
     else if (model_read_etcd(w, h) < 0)
         facts.client_failure = "cannot reach etcd";
-    return facts_report(&w->scratch, &facts);
+    return report_read(&w->scratch, facts.role, facts_report(&w->scratch, &facts));
 }
 
 static void check_clients(struct world *w, const struct host *h)
@@ -115,7 +115,8 @@ const char *check_status(struct world *w, struct host *from)
         if (!key)
             continue;
         reports[in.n] = (struct report){&roster->machines[in.n],
-                                        responds ? check_report(w, h) : NULL,
+                                        responds ? check_report(w, h)
+                                                 : report_read(&w->scratch, h->files.role, NULL),
                                         responds ? NULL : "no response",
                                         responds ? 0 : ERR_UNAVAILABLE,
                                         in.now_s,

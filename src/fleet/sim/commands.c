@@ -1,7 +1,7 @@
 /* The simulated shell of core/lifecycle.h. Each step fails unless it finds what the real one needs.
  */
 #include "fleet/sim/world.h"
-#include "fleet/status/facts.h"
+#include "fleet/status/report_read.h"
 
 #define FAILURES_MAX 60 /* A step that may pass is tried so often. */
 
@@ -260,7 +260,7 @@ static int await_health(struct world *w, struct host *h)
     const bool stays_sealed = w->life.manual_unseal && h->files.stage == STAGE_JOINING &&
                               h->files.role == ROLE_SERVER && !h->memory.unsealed;
 
-    return need(json_get(check_report(w, h), "problems")->n == stays_sealed);
+    return need(check_report(w, h)->problems->n == stays_sealed);
 }
 
 static int become_member(struct world *w, struct host *h)

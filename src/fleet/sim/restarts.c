@@ -1,6 +1,6 @@
 /* The simulated locksmithd and `stead upgrade`, which stop a machine's services on purpose. */
 #include "fleet/sim/world.h"
-#include "fleet/status/facts.h"
+#include "fleet/status/report_read.h"
 
 #define BOOT_TICKS_MAX 80
 #define WAITS_MAX      10 /* So often an upgrade looks at a machine that has restarted. */

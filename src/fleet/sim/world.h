@@ -202,7 +202,7 @@ void restart_tick(struct world *w);
 void operator_play(struct world *w, const struct event *event);
 
 /* checks.c */
-struct json *check_report(struct world *w, struct host *h);
+const struct machine_report *check_report(struct world *w, struct host *h);
 /* Returns the first problem that `stead status` shows there, or NULL. It fails the life if that
  * would be "healthy" although a client's work fails. */
 const char *check_status(struct world *w, struct host *from);

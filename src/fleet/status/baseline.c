@@ -13,8 +13,8 @@ int baseline_record(struct fleet *f, struct err *e)
     if (baseline_check(f, e) == ERR_UNAVAILABLE)
         return 0;
     /* The restart may be what a hung agent needs. Such a report has no probes to demand. */
-    if (report_ask_in_turn(f, &f->self, &report, e) < 0)
-        report = report_make(f);
+    if (report_ask_json(f, &f->self, REPORT_IN_TURN, &report, e) < 0)
+        report = report_make_json(f, REPORT_PLAIN);
     struct json *baseline = text_object(&f->a, "epoch", service_epoch(f), NULL);
     json_set_cstr(baseline, "report", report);
     return fleet_write_record(f, BASELINE_FILE, baseline, e);
@@ -22,7 +22,8 @@ int baseline_record(struct fleet *f, struct err *e)
 
 int baseline_check(struct fleet *f, struct err *e)
 {
-    struct json *baseline = NULL, *report = NULL;
+    const struct machine_report *report = NULL;
+    struct json *baseline = NULL;
     const char *text;
     const int r = fleet_read_file(f, BASELINE_FILE, &text, e);
 
@@ -32,11 +33,12 @@ int baseline_check(struct fleet *f, struct err *e)
         return err_say(e, ERR_MALFORMED, BASELINE_FILE " is damaged. " TO_ACCEPT);
     if (slice_eq_str(json_get_str(baseline, "epoch"), service_epoch(f)))
         return 0;
-    if (report_ask_in_turn(f, &f->self, &report, e) < 0)
+    if (report_ask(f, &f->self, REPORT_IN_TURN, &report, e) < 0)
         return err_wrap(e, ERR_UNAVAILABLE, "ask this machine's agent");
     if (report_check(report, e) < 0)
         return ERR_UNAVAILABLE;
-    if (regression_check(&f->a, &f->self, json_get(baseline, "report"), report, e) < 0)
+    if (regression_check(&f->a, report_read(&f->a, f->self.role, json_get(baseline, "report")),
+                         report, e) < 0)
         return err_say(e, ERR_UNAVAILABLE, "%s. " TO_ACCEPT, e->msg);
     /* The daemon for updates may not write there. The next `stead ready` then removes the file. */
     (void)fleet_remove_file(BASELINE_FILE, &(struct err){0});

@@ -48,7 +48,7 @@ static bool is_healthy_server(const struct doctor *d)
 {
     for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
         if (r->machine->role == ROLE_SERVER && strcmp(r->machine->name, d->f->self.name) == 0)
-            return report_check(r->json, &(struct err){0}) == 0;
+            return report_check(r->content, &(struct err){0}) == 0;
     return false;
 }
 

@@ -65,14 +65,14 @@ static void check_ports(struct doctor *d, const struct report *server)
         return;
     }
     for (size_t i = 0; i < n; i++) {
-        const struct slice state = json_get_str(json_get(server->json, "units"), ports[i].unit);
         if (!errors[i] || (errors[i] == ECONNREFUSED && ports[i].may_refuse))
             continue;
         if (ports[i].servers_only && d->f->stage == STAGE_NONE)
             doctor_warning(d, "That matters only if this machine is to be a server.",
                            "TCP port %u of %s cannot be reached: %s", ports[i].number, m->name,
                            strerror(errors[i]));
-        else if (errors[i] == ECONNREFUSED && !slice_eq_str(state, "active"))
+        else if (errors[i] == ECONNREFUSED &&
+                 !report_unit_is_active(server->content, ports[i].unit))
             doctor_problem(d, "Type 'stead doctor' there.",
                            "%s refuses port %u, which is that of %s", m->name, ports[i].number,
                            ports[i].unit);
@@ -98,7 +98,7 @@ bool doctor_ports(struct doctor *d)
     for (size_t i = 0; i < d->n_servers; i++)
         check_ports(d, &d->servers[i]);
     for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
-        if (r->machine->role == ROLE_WORKER && !r->json && silent++ == 0)
+        if (r->machine->role == ROLE_WORKER && !r->content->present && silent++ == 0)
             first = r;
     if (first)
         doctor_warning(
@@ -234,7 +234,7 @@ bool doctor_pod_network(struct doctor *d)
         return false;
     check_forwarding(d);
     for (const struct report *s = d->servers; s < d->servers + d->n_servers; s++) {
-        const char *subnet = text_member(&d->f->a, s->json, "pod_subnet");
+        const char *subnet = s->content->pod_subnet ?: "";
         const char *first = text_copy(&d->f->a, slice_of(subnet, strcspn(subnet, "/")));
         if (!address_family(first) || ping(s->machine->address, SMALL) <= 0)
             continue;

@@ -11,6 +11,8 @@ const char *const probe_names[] = {"write",   "secret",    "name",     "packet",
                                    "inbound", "signature", "backends", "ports"};
 const char *const probe_state_names[] = {"", "ok", "failed", "unknown"};
 const char *const disk_names[] = {"etcd", "vault", "vault's logs", "rkt", "the agent"};
+const char *const vault_mode_names[] = {"down",    "sealed", "waiting",
+                                        "standby", "active", "unknown"};
 
 static void set_text(struct arena *a, struct json *obj, const char *key, const char *text)
 {
@@ -96,20 +98,15 @@ static void add_etcd(struct arena *a, const struct etcd_facts *facts, struct jso
 
 static void add_vault(struct arena *a, const struct vault_facts *facts, struct json *report)
 {
-    static const struct {
-        const char *word, *problem;
-    } modes[] = {
-        [VAULT_DOWN] = {"down", "vault does not respond"},
-        [VAULT_IS_SEALED] = {"sealed", "vault is sealed"},
-        [VAULT_WAITING] = {"waiting", "vault has no active node"},
-        [VAULT_STANDBY] = {"standby"},
-        [VAULT_ACTIVE] = {"active"},
+    static const char *const problems[VAULT_MODE_UNKNOWN + 1] = {
+        [VAULT_DOWN] = "vault does not respond",
+        [VAULT_IS_SEALED] = "vault is sealed",
+        [VAULT_WAITING] = "vault has no active node",
     };
 
-    add_problem(a, report, facts->failure ?: modes[facts->mode].problem);
-    set_text(a, report, "vault", modes[facts->mode].word);
-    json_set_cstr(report, "vault_fails",
-                  json_bool(a, facts->failure && !modes[facts->mode].problem));
+    add_problem(a, report, facts->failure ?: problems[facts->mode]);
+    set_text(a, report, "vault", vault_mode_names[facts->mode]);
+    json_set_cstr(report, "vault_fails", json_bool(a, facts->failure && !problems[facts->mode]));
     /* It is not among the problems, because a dead TPM must not stop a machine that serves. */
     json_set_cstr(report, "seal_fails", json_bool(a, facts->seal_fails));
     if (facts->states_limit && *facts->states_limit)
@@ -216,20 +213,4 @@ void facts_record_outcome(struct arena *a, struct json *record, const char *fail
     json_set_cstr(record, "since_s", json_i64(a, since_s));
     json_set_cstr(record, "last_s", json_i64(a, now_s));
     json_set_cstr(record, "next_s", json_i64(a, now_s + kept_s));
-}
-
-int report_check(const struct json *report, struct err *e)
-{
-    const struct json *problems = json_get(report, "problems");
-    const struct slice unattested = json_get_str(report, "attestation_problem");
-
-    if (unattested.n)
-        return err_say(e, ERR_UNAVAILABLE, "it is not attested: %.*s", (int)unattested.n,
-                       unattested.p);
-    if (!problems)
-        return err_say(e, ERR_UNAVAILABLE, "there is no report");
-    if (!problems->first)
-        return 0;
-    return err_say(e, ERR_UNAVAILABLE, "%.*s", (int)problems->first->text.n,
-                   problems->first->text.p);
 }

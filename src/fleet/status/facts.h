@@ -71,7 +71,15 @@ struct etcd_facts {
         *full_quotas; /* Likewise: the kind and name of those that are over 80% used. */
 };
 
-enum vault_mode { VAULT_DOWN, VAULT_IS_SEALED, VAULT_WAITING, VAULT_STANDBY, VAULT_ACTIVE };
+/* The last is only read, from a report with a word that this release does not know. */
+enum vault_mode {
+    VAULT_DOWN,
+    VAULT_IS_SEALED,
+    VAULT_WAITING,
+    VAULT_STANDBY,
+    VAULT_ACTIVE,
+    VAULT_MODE_UNKNOWN
+};
 
 struct vault_facts {
     enum vault_mode mode;
@@ -111,6 +119,7 @@ struct facts {
 
 /* These are indexed by their enums, and give the words of a report. */
 extern const char *const probe_names[], *const probe_state_names[], *const disk_names[];
+extern const char *const vault_mode_names[];
 
 /* Records the outcome of a probe of vault, with "" for a success, in "last_s" its time, and in
  * "next_s" when to repeat it. To spare the audit log, an outcome is kept for a tenth of the time
@@ -119,8 +128,5 @@ void facts_record_outcome(struct arena *a, struct json *record, const char *fail
 
 /* Returns the report (docs/formats/fleet.md) in the arena. */
 struct json *facts_report(struct arena *a, const struct facts *facts);
-/* Returns 0 if the next machine may restart after the one of this report, or ERR_UNAVAILABLE with
- * the first problem or the application that is waited for. report may be NULL. */
-int report_check(const struct json *report, struct err *e);
 
 #endif

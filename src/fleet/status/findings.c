@@ -44,31 +44,17 @@ static void add(struct arena *a, struct json *list, bool unknown, const char *te
     json_add(list, item);
 }
 
-enum probe_state status_probe_state(const struct json *report, enum probe_kind kind)
+struct probe status_read_probe(struct arena *a, const struct machine_report *report,
+                               enum probe_kind kind)
 {
-    const struct json *probe = json_get(json_get(report, "probes"), probe_names[kind]);
-    const struct slice state = json_get_str(probe, "state");
+    struct probe probe = report->probes[kind];
 
-    if (slice_eq_str(state, probe_state_names[PROBE_OK]))
-        return PROBE_OK;
-    if (slice_eq_str(state, probe_state_names[PROBE_FAILED]))
-        return PROBE_FAILED;
-    return probe ? PROBE_UNKNOWN : PROBE_NONE;
+    probe.why = text_fmt(a, "%s%s: %s", probes[kind].what,
+                         probe.state == PROBE_FAILED ? " fails" : "", probe.why ?: "");
+    return probe;
 }
 
-struct probe status_read_probe(struct arena *a, const struct json *report, enum probe_kind kind)
-{
-    const struct json *probe = json_get(json_get(report, "probes"), probe_names[kind]);
-    const enum probe_state state = status_probe_state(report, kind);
-    const char *why = status_clean(a, json_get_str(probe, "why"));
-
-    return (struct probe){
-        state,
-        text_fmt(a, "%s%s: %s", probes[kind].what, state == PROBE_FAILED ? " fails" : "", why),
-        json_get_bool(probe, "sealed", false)};
-}
-
-struct json *status_find_in_probes(struct arena *a, const struct json *report)
+struct json *status_find_in_probes(struct arena *a, const struct machine_report *report)
 {
     struct json *list = json_arr(a);
 
@@ -82,39 +68,34 @@ struct json *status_find_in_probes(struct arena *a, const struct json *report)
     return list;
 }
 
-struct json *status_find_in_apps(struct arena *a, const struct json *report)
+struct json *status_find_in_apps(struct arena *a, const struct machine_report *report)
 {
-    const char *error = status_clean(a, json_get_str(report, "apps_error"));
     struct json *list = json_arr(a);
 
-    json_each (app, json_get(report, "apps_failing"))
-        add(a, list, false, status_clean(a, app->text), ABOUT_APP);
-    if (*error)
-        add(a, list, true, text_fmt(a, "the applications: %s", error), "");
+    json_each (app, report->apps_failing)
+        add(a, list, false, text_copy(a, app->text), ABOUT_APP);
+    if (report->apps_error)
+        add(a, list, true, text_fmt(a, "the applications: %s", report->apps_error), "");
     return list;
 }
 
-struct json *status_find_in_disks(struct arena *a, const struct report *r)
+struct json *status_find_in_disks(struct arena *a, const struct machine_report *report)
 {
     struct json *list = json_arr(a);
 
-    for (size_t i = r->machine->role == ROLE_SERVER ? DISK_ETCD : DISK_RKT; i < DISK_KINDS; i++) {
+    for (enum disk_kind i = 0; i < DISK_KINDS; i++) {
         const char *name = disk_names[i];
-        const struct json *disk =
-            i == DISK_ETCD ? r->json : json_get(json_get(r->json, "disks"), name);
-        if (json_get(disk, "disk_free") && json_get_i64(disk, "disk_free", 0) < (int64_t)SPACE_MIN)
+        const struct disk_fact *disk = &report->disks[i];
+        if (report_disk_is_full(report, i))
             add(a, list, false, text_fmt(a, "the disk of %s is full, or nearly so", name),
                 ASK_DOCTOR);
-        if (json_get(disk, "read_only"))
-            add(a, list, false,
-                text_fmt(a, "%s is read-only for %s",
-                         status_clean(a, json_get_str(disk, "read_only")), name),
+        if (disk->read_only)
+            add(a, list, false, text_fmt(a, "%s is read-only for %s", disk->read_only, name),
                 "Check its disk. If it is writable again, type 'systemctl restart stead-fleet' "
                 "there.");
-        if (json_get(disk, "disk_error"))
+        if (disk->failure)
             add(a, list, false,
-                text_fmt(a, "the disk of %s cannot be checked: %s", name,
-                         status_clean(a, json_get_str(disk, "disk_error"))),
+                text_fmt(a, "the disk of %s cannot be checked: %s", name, disk->failure),
                 i == DISK_ETCD ? "Check data-dir in /etc/stead/etcd.yaml there." : ASK_DOCTOR);
     }
     return list;

@@ -18,7 +18,7 @@ struct judge {
     size_t servers_responding, servers_refusing, sealed;
 };
 
-/* No number of a report is negative, and sums and differences of these cannot overflow. */
+/* No such number is negative, and sums and differences of these cannot overflow. */
 static inline int64_t number(const struct json *obj, const char *key)
 {
     const int64_t n = json_get_i64(obj, key, 0);
@@ -40,12 +40,6 @@ static inline struct json *add_member(struct json *obj, const char *key, struct 
 {
     json_set_cstr(obj, key, value);
     return value;
-}
-
-/* A member that counts only in a server's report. */
-static inline const struct json *of_server(const struct report *r, const char *key)
-{
-    return r->machine->role == ROLE_SERVER ? json_get(r->json, key) : NULL;
 }
 
 /* Machines with the same finding share one item. m is NULL for the fleet as a whole. */

@@ -23,33 +23,33 @@ static bool is_own_fault(const char *warning)
                         SLICE_LIT("vulcand reports: a host cannot be unsealed"));
 }
 
-static struct checks read_checks(struct arena *a, const struct machine *m,
-                                 const struct json *report)
+static struct checks read_checks(struct arena *a, const struct machine_report *report)
 {
-    const struct json *disk = status_find_in_disks(a, &(struct report){m, report})->first;
-    const char *warning = status_clean(a, json_get_str(report, "warning"));
+    const struct json *disk = status_find_in_disks(a, report)->first;
+    const char *warning = report->warning ?: "";
     struct checks checks = {0};
 
-    /* A machine with a problem runs no probes, and does not look for warnings. */
-    if (report_check(report, &(struct err){0}) < 0)
+    /* A machine with a problem runs no probes, and does not look for warnings. A baseline that is
+     * partly unreadable still demands the rest. */
+    if (report->attestation_problem || !report->problems || report->problems->n)
         return checks;
     for (enum probe_kind i = 0; i < PROBE_KINDS; i++)
         checks.v[i] = status_read_probe(a, report, i);
     checks.v[CHECK_DISKS] = failed_if(disk != NULL, text_member(a, disk, "text"));
     checks.v[CHECK_WARNINGS] = failed_if(is_own_fault(warning), warning);
-    checks.v[CHECK_SEAL] = failed_if(json_get_bool(report, "seal_fails", false),
-                                     "vault would not unseal by itself after a restart");
+    checks.v[CHECK_SEAL] =
+        failed_if(report->vault.seal_fails, "vault would not unseal by itself after a restart");
     return checks;
 }
 
-int regression_check(struct arena *a, const struct machine *m, const struct json *before,
-                     const struct json *after, struct err *e)
+int regression_check(struct arena *a, const struct machine_report *before,
+                     const struct machine_report *after, struct err *e)
 {
     const int r = report_check(after, e);
 
     if (r < 0)
         return r;
-    const struct checks old = read_checks(a, m, before), now = read_checks(a, m, after);
+    const struct checks old = read_checks(a, before), now = read_checks(a, after);
     for (size_t i = 0; i < CHECK_KINDS; i++) {
         /* A check is absent where it no longer applies, as on the fleet's last machine. */
         const bool passes = now.v[i].state == PROBE_OK || now.v[i].state == PROBE_NONE;

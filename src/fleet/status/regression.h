@@ -10,9 +10,9 @@
 
 #include "fleet/status/report.h"
 
-/* Takes two reports of report_ask_in_turn, of which the first may be NULL or from an older release.
+/* Takes two of REPORT_IN_TURN, of which the first may be absent or from an older release.
  * Returns 0, or ERR_UNAVAILABLE with the first problem or regression. */
-int regression_check(struct arena *a, const struct machine *m, const struct json *before,
-                     const struct json *after, struct err *e);
+int regression_check(struct arena *a, const struct machine_report *before,
+                     const struct machine_report *after, struct err *e);
 
 #endif

@@ -8,7 +8,6 @@
 #include "base/version.h"
 #include "fleet/backup/backup_timer.h"
 #include "fleet/balancer/balancer.h"
-#include "fleet/client/api.h"
 #include "fleet/client/host.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/unit.h"
@@ -395,14 +394,15 @@ static void run_probes(struct fleet *f, enum report_kind kind, uint64_t deadline
 
 /* Clients and probes fail as a consequence of most other problems, and would then delay the report.
  */
-struct json *report_make_kind(struct fleet *f, enum report_kind kind)
+struct json *report_make_json(struct fleet *f, enum report_kind kind)
 {
     const bool probe = kind >= REPORT_PROBED;
     const uint64_t deadline_ns = clock_mono_ns(&clock_system) + PROBES_END_NS;
     struct facts facts = {f->self.name, stead_version, .role = f->self.role};
 
     observe_services(f, &facts);
-    bool works = report_check(facts_report(&f->a, &facts), &(struct err){0}) == 0;
+    bool works = report_check(report_read(&f->a, facts.role, facts_report(&f->a, &facts)),
+                              &(struct err){0}) == 0;
     if (works)
         observe_clients(f, kind == REPORT_PATIENT, &facts);
     works &= !facts.client_failure;
@@ -425,32 +425,31 @@ struct json *report_make_kind(struct fleet *f, enum report_kind kind)
     return report;
 }
 
-struct json *report_make(struct fleet *f)
+const struct machine_report *report_make(struct fleet *f, enum report_kind kind)
 {
-    return report_make_kind(f, REPORT_PLAIN);
+    return report_read(&f->a, f->self.role, report_make_json(f, kind));
 }
 
 int report_check_self(struct fleet *f, struct err *e)
 {
-    struct json *report = NULL;
+    const struct machine_report *report = NULL;
 
     if (!f->roster.settings.trust.required)
-        return report_check(report_make(f), e) ?: baseline_check(f, e);
+        return report_check(report_make(f, REPORT_PLAIN), e) ?: baseline_check(f, e);
     /* Only the agent knows whether the fleet has accepted what this machine has booted. A cloned
      * disk must not ask the original's. */
     if (host_check_address(f->self.address, e) < 0 ||
-        api_call(f, &f->self, "/v1/report", NULL, API_TIMEOUT_MS, &report, e) < 0)
+        report_ask(f, &f->self, REPORT_PLAIN, &report, e) < 0)
         return err_wrap(e, ERR_UNAVAILABLE, "ask this machine's agent");
     return report_check(report, e) ?: baseline_check(f, e);
 }
 
 int report_until_healthy(struct fleet *f, const void *ctx, struct err *e)
 {
-    const struct json *report = report_make_kind(f, REPORT_PATIENT);
+    const struct machine_report *report = report_make(f, REPORT_PATIENT);
 
-    if (f->stage == STAGE_JOINING && f->roster.settings.manual_unseal &&
-        json_get(report, "problems")->n == 1 &&
-        slice_eq_str(json_get_str(report, "vault"), "sealed"))
+    if (f->stage == STAGE_JOINING && f->roster.settings.manual_unseal && !report->unreadable &&
+        report->problems->n == 1 && report->vault.mode == VAULT_IS_SEALED)
         return 0;
     return report_check(report, e);
 }

@@ -8,7 +8,7 @@
 #define FLEET_REPORT_H
 
 #include "fleet/fleet.h"
-#include "fleet/status/facts.h"
+#include "fleet/status/report_read.h"
 
 enum report_kind {
     REPORT_PLAIN,
@@ -20,13 +20,17 @@ enum report_kind {
 };
 
 /* Examines this machine. Whatever fails becomes a sentence in the report's array "problems". */
-struct json *report_make_kind(struct fleet *f, enum report_kind kind);
-/* Makes a REPORT_PLAIN. */
-struct json *report_make(struct fleet *f);
+struct json *report_make_json(struct fleet *f, enum report_kind kind);
+/* The same, parsed. */
+const struct machine_report *report_make(struct fleet *f, enum report_kind kind);
 /* Returns the kind that a request to /v1/report asks for. */
 enum report_kind report_kind_of(const struct json *body);
-/* Asks the machine's agent for a REPORT_IN_TURN. Returns 0 or a failure of api_call. */
-int report_ask_in_turn(struct fleet *f, const struct machine *m, struct json **ret, struct err *e);
+/* Asks the machine's agent for its report. Returns 0 or a failure of api_call. */
+int report_ask_json(struct fleet *f, const struct machine *m, enum report_kind kind,
+                    struct json **ret, struct err *e);
+/* The same, parsed. */
+int report_ask(struct fleet *f, const struct machine *m, enum report_kind kind,
+               const struct machine_report **ret, struct err *e);
 /* Makes a client of etcd at that port of loopback, as kv_new does. */
 int report_connect_etcd(struct fleet *f, unsigned port, unsigned timeout_ms, struct kv **ret,
                         struct err *e);
@@ -51,10 +55,12 @@ int report_until_healthy(struct fleet *f, const void *ctx, struct err *e);
 
 struct report {
     const struct machine *machine;
-    const struct json *json;     /* NULL if there is none. Any member may be missing. */
+    /* It is never NULL, but may not be present. Of a hello, only time_s counts. */
+    const struct machine_report *content;
     const char *failure;         /* Why the agent has not responded, or NULL. */
     int code;                    /* Of that failure, or 0. */
     int64_t asked_s, received_s; /* This machine's time of day before and after the request. */
+    const struct json *json;     /* The response, if the request was not for a report, or NULL. */
 };
 
 /* Asks the machines of the roster at once: all of them, or with ROLE_SERVER only the servers. If

@@ -10,7 +10,8 @@
 /* A machine that is off takes a thread for 1.5 s, so 1,000 of them take 12 s. */
 #define THREADS_MAX 128
 /* An agent waits for etcd and for vault when they hang. */
-#define TIMEOUT_MS 6000
+#define TIMEOUT_MS   6000
+#define REPORT_ROUTE "/v1/report"
 
 struct gathering {
     struct fleet *fleet;
@@ -45,6 +46,8 @@ static void *ask_in_turn(void *ctx)
         if (r < 0)
             report->failure = text_fmt(&g->fleet->a, "%s", e.msg);
         else
+            report->content = report_read(&g->fleet->a, report->machine->role, response);
+        if (r >= 0 && (g->ask || strcmp(g->path, REPORT_ROUTE) != 0))
             report->json = json_clone(&g->fleet->a, response);
         pthread_mutex_unlock(&g->arena_lock);
     }
@@ -68,7 +71,7 @@ static struct report *gather(struct fleet *f, enum role role, const char *path,
     assert(g.reports);
     roster_each (m, &f->roster)
         if (role == ROLE_WORKER || m->role == ROLE_SERVER)
-            g.reports[g.n++] = (struct report){m};
+            g.reports[g.n++] = (struct report){m, report_read(&f->a, m->role, NULL)};
     while (started + 1 < MIN(g.n, (size_t)THREADS_MAX) &&
            pthread_create(&threads[started], NULL, ask_in_turn, &g) == 0)
         started++;
@@ -110,20 +113,33 @@ enum report_kind report_kind_of(const struct json *body)
     return json_get_bool(body, "probe", false) ? REPORT_PROBED : REPORT_PLAIN;
 }
 
-int report_ask_in_turn(struct fleet *f, const struct machine *m, struct json **ret, struct err *e)
+int report_ask_json(struct fleet *f, const struct machine *m, enum report_kind kind,
+                    struct json **ret, struct err *e)
 {
-    return api_call(f, m, "/v1/report", request_for(f, REPORT_IN_TURN), API_TIMEOUT_MS, ret, e);
+    return api_call(f, m, REPORT_ROUTE, kind == REPORT_PLAIN ? NULL : request_for(f, kind),
+                    API_TIMEOUT_MS, ret, e);
+}
+
+int report_ask(struct fleet *f, const struct machine *m, enum report_kind kind,
+               const struct machine_report **ret, struct err *e)
+{
+    struct json *json = NULL;
+    const int r = report_ask_json(f, m, kind, &json, e);
+
+    if (r == 0)
+        *ret = report_read(&f->a, m->role, json);
+    return r;
 }
 
 static struct report *gather_reports(struct fleet *f, enum role role, enum report_kind kind,
                                      size_t *ret_n)
 {
     struct report *reports =
-        gather(f, role, "/v1/report", request_for(f, kind), TIMEOUT_MS, NULL, ret_n);
+        gather(f, role, REPORT_ROUTE, request_for(f, kind), TIMEOUT_MS, NULL, ret_n);
 
     for (struct report *r = reports; r < reports + *ret_n; r++)
-        if (!r->json && strcmp(r->machine->name, f->self.name) == 0) {
-            r->json = report_make(f);
+        if (!r->content->present && strcmp(r->machine->name, f->self.name) == 0) {
+            r->content = report_make(f, REPORT_PLAIN);
             r->received_s = fleet_now_s();
         }
     return reports;

@@ -14,9 +14,7 @@
 
 bool status_knows_leader(const struct report *r)
 {
-    const struct slice leader = json_get_str(of_server(r, "etcd"), "leader");
-
-    return leader.n && !slice_eq_str(leader, "0");
+    return r->content->etcd.leader != 0;
 }
 
 void judge_add(struct judge *j, struct json *list, const struct machine *m, const char *text,
@@ -45,28 +43,26 @@ static void judge_etcd(struct judge *j)
     int64_t voters = 0, up = 0, size = 0, quota = 0;
 
     for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
-        const struct json *own = of_server(r, "etcd");
+        const struct etcd_facts *own = &r->content->etcd;
         if (r->machine->role != ROLE_SERVER)
             continue;
-        j->servers_responding += r->json != NULL;
+        j->servers_responding += r->content->present;
         j->servers_refusing += r->code == ERR_USER_NOT_FOUND;
         /* A learner holds no election, so it names its leader even after that has died. */
-        j->quorum |= status_knows_leader(r) && !(json_get_bool(own, "learner", false) &&
-                                                 json_get_str(r->json, "agent_problem").n);
+        j->quorum |= status_knows_leader(r) && !(own->learner && r->content->agent_problem);
         voters += r->machine->voter;
-        up += r->machine->voter && own;
-        if (status_knows_leader(r) &&
-            slice_eq(json_get_str(own, "id"), json_get_str(own, "leader")))
+        up += r->machine->voter && r->content->has_etcd;
+        if (status_knows_leader(r) && own->id == own->leader)
             j->leader = r;
-        if (number(own, "size") > size) {
-            size = number(own, "size");
-            quota = number(own, "quota");
+        if (own->size > size) {
+            size = own->size;
+            quota = own->quota;
         }
-        full_quotas = full_quotas ?: json_get(own, "full_quotas");
+        full_quotas = full_quotas ?: own->full_quotas;
         /* Every member knows the alarms of all. */
         if (!alarms->n)
-            json_each (alarm, json_get(own, "alarms"))
-                json_add(alarms, json_cstr(j->a, status_clean(j->a, alarm->text)));
+            json_each (alarm, own->alarms)
+                json_add(alarms, json_str(j->a, alarm->text));
     }
     json_set_cstr(etcd, "quorum", json_bool(j->a, j->quorum));
     set_text(j, etcd, "leader", j->leader ? j->leader->machine->name : "");
@@ -80,7 +76,7 @@ static void judge_etcd(struct judge *j)
     json_each (name, full_quotas)
         judge_add(
             j, j->problems, NULL,
-            text_fmt(j->a, "etcd's quota '%s' is over 80%% used", status_clean(j->a, name->text)),
+            text_fmt(j->a, "etcd's quota '%s' is over 80%% used", text_copy(j->a, name->text)),
             "Find the writer with 'stead etcdctl top'. Then compact or raise the quota, as in "
             "docs/guides/troubleshooting.md, \"When etcd is full\".");
     if (quota && size > quota / 5 * 4 && !alarms->n)
@@ -89,18 +85,18 @@ static void judge_etcd(struct judge *j)
                   "full\".");
 }
 
-static void judge_states(struct judge *j, struct slice limit)
+static void judge_states(struct judge *j, const char *limit)
 {
-    if (slice_eq_str(limit, "etcd"))
+    if (limit && strcmp(limit, "etcd") == 0)
         judge_add(j, j->notes, NULL,
                   "etcd has little room for tofu's states, so vault may refuse plans",
                   "Compact it or raise its quota, as in docs/guides/troubleshooting.md, \"When "
                   "etcd is full\".");
-    else if (limit.n)
+    else if (limit)
         judge_add(
             j, j->notes, NULL,
-            slice_eq_str(limit, "quota") ? "tofu's states and plans use over 80% of their quota"
-                                         : "vault cannot tell how much room tofu's states have",
+            strcmp(limit, "quota") == 0 ? "tofu's states and plans use over 80% of their quota"
+                                        : "vault cannot tell how much room tofu's states have",
             "Type 'stead vault read MOUNT/usage', and see docs/reference/plan.md, \"Quota\".");
 }
 
@@ -120,17 +116,14 @@ static void judge_vault(struct judge *j)
     struct json *sealed = add_member(vault, "sealed", json_arr(j->a));
 
     for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
-        const struct json *state = of_server(r, "vault");
-        if (!state)
-            continue;
-        if (slice_eq_str(state->text, "active"))
+        const struct vault_facts *own = &r->content->vault;
+        if (own->mode == VAULT_ACTIVE)
             set_text(j, vault, "active", r->machine->name);
-        if (slice_eq_str(state->text, "sealed"))
+        if (own->mode == VAULT_IS_SEALED)
             json_add(sealed, json_cstr(j->a, r->machine->name));
-        judge_states(j, json_get_str(r->json, "states_limit"));
-        judge_leases(j, number(r->json, "overdue_leases"));
-        j->vault_serves |=
-            slice_eq_str(state->text, "active") || slice_eq_str(state->text, "standby");
+        judge_states(j, own->states_limit);
+        judge_leases(j, own->overdue_leases);
+        j->vault_serves |= own->mode == VAULT_ACTIVE || own->mode == VAULT_STANDBY;
     }
     j->sealed = sealed->n;
     json_set_cstr(vault, "serves", json_bool(j->a, j->vault_serves));
@@ -138,8 +131,8 @@ static void judge_vault(struct judge *j)
 
 static bool has_early_certificates(const struct judge *j, const struct report *r)
 {
-    json_each (cert, json_get(r->json, "certificates"))
-        if (number(cert, "begin_s") > j->now_s)
+    for (size_t i = 0; i < r->content->n_certs; i++)
+        if (r->content->certs[i].begin_s > j->now_s)
             return true;
     return false;
 }
@@ -200,7 +193,7 @@ static const char *holder_name(struct judge *j, struct slice id, struct slice ho
         const char *name = r->machine->name;
         if (strlen(name) == n && strncasecmp(name, label, n) == 0)
             by_host = name;
-        if (!by_id && id.n && slice_eq(json_get_str(r->json, "machine_id"), id))
+        if (!by_id && r->content->machine_id && slice_eq_str(id, r->content->machine_id))
             by_id = name;
     }
     return by_host ?: by_id ?: *label ? label : status_clean_to(j->a, id, MACHINE_NAME_MAX);
@@ -297,11 +290,11 @@ static bool backups_have_stopped(const struct judge *j, int64_t newest_s)
     bool expected = false, may_run = false;
 
     for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
-        const struct slice timer = json_get_str(r->json, "backup_timer");
+        const enum timer_state timer = r->content->backup_timer;
         if (r->machine->role != ROLE_SERVER)
             continue;
-        expected |= timer.n && !slice_eq_str(timer, "masked");
-        may_run |= !timer.n || slice_eq_str(timer, "active");
+        expected |= timer != TIMER_UNREPORTED && timer != TIMER_MASKED;
+        may_run |= timer == TIMER_UNREPORTED || timer == TIMER_ACTIVE;
     }
     return expected && (!may_run || (newest_s && j->now_s - newest_s > BACKUP_OVERDUE_S));
 }
@@ -313,25 +306,24 @@ static void judge_backups(struct judge *j)
     bool all_seen = true, failed = false;
 
     for (const struct report *r = j->in->reports; r < end; r++) {
-        const struct json *own = of_server(r, "backup");
-        all_seen &= r->json || r->machine->role != ROLE_SERVER;
+        const struct backup_record *own = &r->content->backup;
+        all_seen &= r->content->present || r->machine->role != ROLE_SERVER;
         /* A backup with a date in the future would hide that later ones fail or are missing. */
-        if (number(own, "time_s") <= newest_s || number(own, "time_s") > j->now_s + HOUR_S)
+        if (own->time_s <= newest_s || own->time_s > j->now_s + HOUR_S)
             continue;
-        newest_s = number(own, "time_s");
-        struct json *backup = text_object(j->a, "machine", r->machine->name, "file",
-                                          status_clean(j->a, json_get_str(own, "file")), NULL);
+        newest_s = own->time_s;
+        struct json *backup =
+            text_object(j->a, "machine", r->machine->name, "file", own->file, NULL);
         set_number(j, backup, "time_s", newest_s);
-        set_number(j, backup, "size", number(own, "size"));
+        set_number(j, backup, "size", own->size);
         json_set_cstr(j->status, "backup", backup);
     }
     for (const struct report *r = j->in->reports; r < end; r++) {
-        const struct json *own = of_server(r, "backup");
-        const int64_t failed_s = number(own, "failed_s");
+        const struct backup_record *own = &r->content->backup;
+        const int64_t failed_s = own->failed_s;
         if (failed_s)
             judge_add(j, failed_s >= newest_s ? j->problems : j->notes, r->machine,
-                      text_fmt(j->a, "the last backup has failed: %s",
-                               status_clean(j->a, json_get_str(own, "error"))),
+                      text_fmt(j->a, "the last backup has failed: %s", own->error),
                       "Mend that, and type 'systemctl start stead-backup' there.");
         failed |= failed_s && failed_s >= newest_s;
     }
@@ -351,13 +343,10 @@ static void judge_floating(struct judge *j)
     for (struct slice item; all && address_list_next(&addresses, &item);) {
         const char *address = status_clean(j->a, item);
         struct json *holders = add_member(all, address, json_arr(j->a));
-        for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++) {
-            bool holds = false;
-            json_each (held, json_get(r->json, "floating"))
-                holds |= slice_eq(held->text, item);
-            if (holds && balancers_include(j->in->settings, r->machine))
+        for (const struct report *r = j->in->reports; r < j->in->reports + j->in->n; r++)
+            if (text_array_has(r->content->floating, address) &&
+                balancers_include(j->in->settings, r->machine))
                 json_add(holders, json_cstr(j->a, r->machine->name));
-        }
         if (holders->n == 0)
             judge_add(j, j->problems, NULL,
                       text_fmt(j->a, "no machine that responds holds %s", address),

@@ -54,13 +54,12 @@ void status_print(struct arena *a, const struct json *status, bool all, FILE *ou
 
 /* Each returns what is wrong in that part of a report, as an array of objects with "text", "advice"
  * and "unknown". That is true of something that could not be checked. */
-struct json *status_find_in_probes(struct arena *a, const struct json *report);
-struct json *status_find_in_apps(struct arena *a, const struct json *report);
-struct json *status_find_in_disks(struct arena *a, const struct report *r);
-/* A state that this release does not know is PROBE_UNKNOWN. */
-enum probe_state status_probe_state(const struct json *report, enum probe_kind kind);
-/* The same with a sentence for the operator, which counts if the probe has failed or is unknown. */
-struct probe status_read_probe(struct arena *a, const struct json *report, enum probe_kind kind);
+struct json *status_find_in_probes(struct arena *a, const struct machine_report *report);
+struct json *status_find_in_apps(struct arena *a, const struct machine_report *report);
+struct json *status_find_in_disks(struct arena *a, const struct machine_report *report);
+/* Gives a probe with a sentence for the operator, which counts if it has failed or is unknown. */
+struct probe status_read_probe(struct arena *a, const struct machine_report *report,
+                               enum probe_kind kind);
 
 /* Says what to do about one of a report's problems, or returns NULL if that takes more checks. */
 const char *status_advice(const char *problem);

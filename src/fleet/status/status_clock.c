@@ -3,7 +3,7 @@
 
 int64_t status_clock_skew_s(const struct report *r)
 {
-    const int64_t time_s = number(r->json, "time_s");
+    const int64_t time_s = r->content->time_s;
 
     if (!time_s)
         return 0;
@@ -23,7 +23,7 @@ static bool most_agree(const struct report *reports, size_t n, int64_t ahead_s)
     int64_t balance = 0;
 
     for (const struct report *r = reports; r < reports + n; r++)
-        if (number(r->json, "time_s"))
+        if (r->content->time_s)
             balance += status_excess_skew_s(*r, ahead_s) ? -1 : 1;
     return balance > 0;
 }
@@ -35,8 +35,9 @@ bool status_majority_clock(const struct report *reports, size_t n, int64_t *ret_
     if (most_agree(reports, n, 0))
         return true;
     for (const struct report *r = reports; r < reports + n; r++) {
-        const int64_t ahead_s = number(r->json, "time_s") - r->received_s;
-        if (of_server(r, "time_s") && most_agree(reports, n, ahead_s)) {
+        const int64_t ahead_s = r->content->time_s - r->received_s;
+        if (r->machine->role == ROLE_SERVER && r->content->time_s &&
+            most_agree(reports, n, ahead_s)) {
             *ret_ahead_s = ahead_s;
             return true;
         }

@@ -8,10 +8,8 @@
 #include "fleet/core/identity.h"
 #include "fleet/core/window.h"
 
-#define WORD_MAX 16 /* bytes of a foreign text in a column */
-/* An honest machine has fewer problems, and no machine runs as many pods. */
+/* An honest machine has fewer problems. */
 #define PROBLEMS_PER_MACHINE_MAX 8
-#define PODS_MAX                 100000
 /* The reports are made at different moments, so a busy member always seems a little behind. */
 #define LAG_MAX       50000
 #define CA_END_SOON_S (90 * DAY_S)
@@ -21,9 +19,9 @@ static int64_t certificates_end_s(const struct report *r)
 {
     int64_t first = 0;
 
-    json_each (cert, json_get(r->json, "certificates"))
-        if (!first || number(cert, "end_s") < first)
-            first = number(cert, "end_s");
+    for (size_t i = 0; i < r->content->n_certs; i++)
+        if (!first || r->content->certs[i].end_s < first)
+            first = r->content->certs[i].end_s;
     return first;
 }
 
@@ -53,7 +51,7 @@ static void judge_silence(struct judge *j, struct json *row, const struct report
     const char *advice = "Start it, or type 'stead doctor' there.";
 
     set_text(j, row, "failure", status_clean(j->a, slice_str(r->failure)));
-    if (r->json) {
+    if (r->content->present) {
         text = "the agent does not respond";
         advice = ASK_DOCTOR;
     } else if (r->code == ERR_USER_NOT_FOUND) {
@@ -95,10 +93,11 @@ static void judge_clock(struct judge *j, struct json *row, const struct report *
     set_number(j, row, "clock_skew_s", status_clock_skew_s(r));
     if (skew)
         json_add(json_get(row, "problems"), json_cstr(j->a, skew));
-    json_each (cert, of_server(r, "certificates")) {
-        const struct identity *id = identity_find(status_clean(j->a, cert->key));
+    for (size_t i = 0; r->machine->role == ROLE_SERVER && i < r->content->n_certs; i++) {
+        const struct cert_fact *cert = &r->content->certs[i];
+        const struct identity *id = identity_find(cert->name);
         if (id && !id->kubernetes &&
-            number(cert, "end_s") > j->now_s + identity_lifetime_s(id, j->in->settings) + DAY_S)
+            cert->end_s > j->now_s + identity_lifetime_s(id, j->in->settings) + DAY_S)
             judge_add(
                 j, j->notes, r->machine,
                 "has certificates that were issued with a date in the future",
@@ -122,29 +121,29 @@ static void add_findings(struct judge *j, struct json *row, const struct report 
 
 static void judge_work(struct judge *j, struct json *row, const struct report *r)
 {
-    const struct json *starting = json_get(r->json, "apps_starting");
-    const struct json *findings = status_find_in_probes(j->a, r->json);
+    const struct json *starting = r->content->apps_starting;
+    const struct json *findings = status_find_in_probes(j->a, r->content);
     struct json *probes = add_member(row, "probes", json_obj(j->a));
 
     for (enum probe_kind i = 0; i < PROBE_KINDS; i++)
-        if (status_probe_state(r->json, i) != PROBE_NONE)
-            set_text(j, probes, probe_names[i], probe_state_names[status_probe_state(r->json, i)]);
+        if (r->content->probes[i].state != PROBE_NONE)
+            set_text(j, probes, probe_names[i], probe_state_names[r->content->probes[i].state]);
     /* In an outage, they would push its cause off the screen. */
     if (j->quorum && j->vault_serves)
         add_findings(j, row, r, findings);
     else
         json_each (item, findings)
             json_add(json_get(row, "problems"), json_str(j->a, json_get_str(item, "text")));
-    add_findings(j, row, r, status_find_in_apps(j->a, r->json));
+    add_findings(j, row, r, status_find_in_apps(j->a, r->content));
     if (starting && starting->first)
-        judge_add(j, j->notes, r->machine, status_clean(j->a, starting->first->text), "");
+        judge_add(j, j->notes, r->machine, text_copy(j->a, starting->first->text), "");
 }
 
 static void judge_reboot(struct judge *j, const struct report *r)
 {
     const struct machine *m = r->machine;
 
-    if (!json_get_bool(r->json, "reboot_planned", false) || holds_lock(j, m))
+    if (!r->content->reboot_planned || holds_lock(j, m))
         return;
     if (window_check_open(j->a, j->in->settings, m->role, j->now_s, &(struct err){0}) < 0)
         judge_add(j, j->notes, m, "waits for the maintenance window to reboot", "");
@@ -155,24 +154,23 @@ static void judge_reboot(struct judge *j, const struct report *r)
 
 static void judge_report(struct judge *j, struct json *row, const struct report *r)
 {
-    const struct json *reported = json_get(r->json, "problems"), *own = json_get(row, "problems");
-    const struct slice round = json_get_str(r->json, "agent_problem");
-    const struct slice unattested = json_get_str(r->json, "attestation_problem");
+    const struct machine_report *c = r->content;
+    const struct json *own = json_get(row, "problems");
     const int64_t end_s = certificates_end_s(r);
     const char *renewal = j->vault_serves ? ASK_DOCTOR : "They are renewed once vault is unsealed.";
     /* A wrong clock comes first, because its consequences would push it off the screen. */
     const char *skew = judge_skew(j, r);
 
-    if (!reported || reported->kind != JSON_ARR)
-        add_problem(j, row, r->machine, "its report cannot be read", ASK_DOCTOR);
+    if (c->unreadable)
+        add_problem(j, row, r->machine, c->unreadable, ASK_DOCTOR);
     /* They are renewed when two thirds of their life are left. */
     if (judge_has_ended_certificates(j, r))
         add_problem(j, row, r->machine, "certificates have ended", renewal);
     else if (end_s && end_s - j->now_s < j->in->settings->cert_ttl_s / 3)
         add_problem(j, row, r->machine, "certificates end soon, and have not been renewed",
                     renewal);
-    json_each (problem, reported) {
-        const char *text = status_clean(j->a, problem->text);
+    json_each (problem, c->problems) {
+        const char *text = text_copy(j->a, problem->text);
         if (own->n == PROBLEMS_PER_MACHINE_MAX)
             break;
         if (judge_has_ended_certificates(j, r) &&
@@ -183,70 +181,67 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
         else
             add_problem(j, row, r->machine, text, status_advice(text) ?: ASK_DOCTOR);
     }
-    add_findings(j, row, r, status_find_in_disks(j->a, r));
-    if (json_get_bool(r->json, "seal_fails", false))
+    add_findings(j, row, r, status_find_in_disks(j->a, c));
+    if (c->vault.seal_fails)
         add_problem(j, row, r->machine, "vault would not unseal by itself after a restart",
                     "'journalctl -u stead-vault' there has the cause.");
-    if (json_get_bool(r->json, "attestation_refused", false) &&
-        !*verdict_problem(j->a, &j->in->tally, r->machine))
+    if (c->attestation_refused && !*verdict_problem(j->a, &j->in->tally, r->machine))
         add_problem(j, row, r->machine,
-                    text_fmt(j->a, "is not attested: %s", status_clean(j->a, unattested)),
+                    text_fmt(j->a, "is not attested: %s", c->attestation_problem ?: ""),
                     "'stead trust check POLICY' there compares the machine with the policy.");
     /* It is shown beside etcd's alarm, which does not tell that revocations wait. */
-    const char *vault = status_clean(j->a, json_get_str(r->json, "vault_warning"));
-    if (*vault)
-        add_problem(j, row, r->machine, vault, status_advice(vault) ?: ASK_DOCTOR);
+    if (c->vault.warning)
+        add_problem(j, row, r->machine, c->vault.warning,
+                    status_advice(c->vault.warning) ?: ASK_DOCTOR);
     /* Rounds fail as a consequence of most other problems. */
-    if (round.n && !own->n && j->quorum && j->vault_serves)
+    if (c->agent_problem && !own->n && j->quorum && j->vault_serves)
         add_problem(j, row, r->machine,
-                    text_fmt(j->a, "the agent's work fails: %s", status_clean(j->a, round)),
-                    status_advice(status_clean(j->a, round)) ?: ASK_DOCTOR);
-    const char *warning = status_clean(j->a, json_get_str(r->json, "warning"));
-    if (*warning && !own->n && j->quorum)
-        add_problem(j, row, r->machine, warning, status_advice(warning) ?: ASK_DOCTOR);
+                    text_fmt(j->a, "the agent's work fails: %s", c->agent_problem),
+                    status_advice(c->agent_problem) ?: ASK_DOCTOR);
+    if (c->warning && !own->n && j->quorum)
+        add_problem(j, row, r->machine, c->warning, status_advice(c->warning) ?: ASK_DOCTOR);
     /* As a problem, it would itself be a change to send. */
-    const char *webhook = status_clean(j->a, json_get_str(r->json, "webhook_problem"));
-    if (*webhook)
-        judge_add(j, j->notes, r->machine, text_fmt(j->a, "the webhook fails: %s", webhook),
+    if (c->webhook_problem)
+        judge_add(j, j->notes, r->machine,
+                  text_fmt(j->a, "the webhook fails: %s", c->webhook_problem),
                   "It is tried again. Check the receiver and the setting.");
     /* It is a note, because all balancers complain when one of them is away. */
-    const char *floating = status_clean(j->a, json_get_str(r->json, "floating_problem"));
-    if (*floating && !own->n)
-        judge_add(j, j->notes, r->machine, text_fmt(j->a, "stead-vip reports: %s", floating),
+    if (c->floating_problem && !own->n)
+        judge_add(j, j->notes, r->machine,
+                  text_fmt(j->a, "stead-vip reports: %s", c->floating_problem),
                   "'stead logs vip' says more.");
-    const char *drift = config_describe_drift(j->a, j->in->settings, r->machine, r->json);
+    const char *drift = config_describe_drift(j->a, j->in->settings, r->machine, c->config);
     if (drift)
         add_problem(j, row, r->machine, drift, "Type 'stead config apply' on a server.");
     judge_os(j, row, r);
     judge_reboot(j, r);
     judge_work(j, row, r);
     judge_clock(j, row, r, skew);
-    const struct slice version = json_get_str(r->json, "version");
+    const struct slice version = slice_str(c->version);
     set_text(j, row, "version", status_clean_to(j->a, version, STEAD_VERSION_MAX));
     if (!stead_is_own_release(version))
         judge_add(j, j->notes, r->machine,
                   text_fmt(j->a, "runs another release than %s", stead_version), "");
     if (end_s)
         set_number(j, row, "certificates_end_s", end_s);
-    if (json_get(r->json, "pods"))
-        set_number(j, row, "pods", MIN(number(r->json, "pods"), PODS_MAX));
+    if (c->has_pods)
+        set_number(j, row, "pods", c->pods);
 }
 
 static void describe_server(struct judge *j, struct json *row, const struct report *r)
 {
-    const struct json *etcd = of_server(r, "etcd");
+    const struct machine_report *c = r->content;
     const char *state = r == j->leader ? "leader" : "follower";
 
     if (!status_knows_leader(r))
-        state = etcd ? "no leader" : "down";
-    else if (json_get_bool(etcd, "learner", false))
+        state = c->has_etcd ? "no leader" : "down";
+    else if (c->etcd.learner)
         state = "learner";
     set_text(j, row, "etcd", state);
-    set_text(j, row, "vault", status_clean_to(j->a, json_get_str(r->json, "vault"), WORD_MAX));
-    if (!etcd || !j->leader)
+    set_text(j, row, "vault", c->vault_word);
+    if (!c->has_etcd || !j->leader)
         return;
-    const int64_t lag =
-        number(of_server(j->leader, "etcd"), "applied_index") - number(etcd, "applied_index");
+    const int64_t lag = j->leader->content->etcd.applied_index - c->etcd.applied_index;
     set_number(j, row, "lag", MAX(lag, 0));
     if (lag > LAG_MAX)
         judge_add(j, j->notes, r->machine, "etcd is far behind the leader",
@@ -285,11 +280,14 @@ static struct json *judge_machine(struct judge *j, const struct report *r)
     else if (r->failure)
         judge_silence(j, row, r);
     judge_attestation(j, row, m);
-    if (r->json)
+    if (r->content->present)
         judge_report(j, row, r);
-    if (r->json && m->role == ROLE_SERVER)
+    if (r->content->present && m->role == ROLE_SERVER)
         describe_server(j, row, r);
-    set_text(j, row, "state", !r->json ? "unreachable" : problems->n ? "degraded" : "healthy");
+    set_text(j, row, "state",
+             !r->content->present ? "unreachable"
+             : problems->n        ? "degraded"
+                                  : "healthy");
     return row;
 }
 

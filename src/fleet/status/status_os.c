@@ -1,16 +1,14 @@
 /* Judges what a machine with a release reports about its data partition. */
 #include "fleet/status/judge.h"
 
-#include "fleet/config/overlay.h"
-
 #define FILES_SHOWN 3 /* They fit on a line or two. */
 
 static void judge_recovery_key(struct judge *j, struct json *row, const struct report *r)
 {
-    if (!json_get(r->json, "recovery_key_deposited"))
+    if (!r->content->has_recovery_key)
         return;
-    const bool deposited = json_get_bool(r->json, "recovery_key_deposited", false);
-    const char *why = status_clean(j->a, json_get_str(r->json, "recovery_key_problem"));
+    const bool deposited = r->content->recovery_key_deposited;
+    const char *why = r->content->recovery_key_problem ?: "";
     add_member(row, "recovery_key_deposited", json_bool(j->a, deposited));
     if (!deposited)
         judge_add(j, j->notes, r->machine,
@@ -21,24 +19,21 @@ static void judge_recovery_key(struct judge *j, struct json *row, const struct r
 
 static void judge_hiding_files(struct judge *j, struct json *row, const struct report *r)
 {
-    const struct json *reported = json_get(r->json, "hiding");
+    const struct machine_report *c = r->content;
     const char *text = "";
 
-    if (!reported)
+    if (!c->hiding.reported)
         return;
     struct json *hiding = add_member(row, "hiding", json_obj(j->a));
     struct json *files = add_member(hiding, "files", json_arr(j->a));
-    json_each (file, json_get(reported, "files")) {
-        const char *path = status_clean(j->a, json_get_str(file, "path")),
-                   *kind = status_clean(j->a, json_get_str(file, "kind"));
+    for (size_t i = 0; i < c->hiding.n_files; i++) {
+        const char *path = c->hiding.files[i].path, *kind = c->hiding.files[i].kind;
         json_add(files, text_object(j->a, "path", path, "kind", kind, NULL));
         if (files->n <= FILES_SHOWN)
             text = text_join(j->a, text, ", ", text_fmt(j->a, "%s (%s)", path, kind));
-        if (files->n == HIDING_FILES_MAX)
-            break;
     }
-    const int64_t count = number(reported, "count");
-    const bool complete = json_get_bool(reported, "complete", false);
+    const int64_t count = c->hiding.count;
+    const bool complete = c->hiding.complete;
     set_number(j, hiding, "count", count);
     add_member(hiding, "complete", json_bool(j->a, complete));
     if (count > FILES_SHOWN)
@@ -53,9 +48,9 @@ static void judge_hiding_files(struct judge *j, struct json *row, const struct r
 
 void judge_os(struct judge *j, struct json *row, const struct report *r)
 {
-    const char *warning = status_clean(j->a, json_get_str(r->json, "disk_warning"));
+    const char *warning = r->content->disk_warning;
 
-    if (*warning) {
+    if (warning) {
         set_text(j, row, "disk_warning", warning);
         judge_add(j, j->notes, r->machine, warning, "");
     }

@@ -1,4 +1,5 @@
 #include "fleet/status/app_rules.h"
+#include "fleet/status/report_read.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -139,7 +140,10 @@ static void a_restart_waits_only_for_what_served_before_it(void **state)
                                         .n_apps = list.n,
                                         .warning = "x",
                                         .probes[PROBE_PACKET] = {PROBE_FAILED, "x"}};
-            seen[k] = report_check(facts_report(&a, &facts), &(struct err){0}) < 0 ? 'W' : '.';
+            seen[k] = report_check(report_read(&a, facts.role, facts_report(&a, &facts)),
+                                   &(struct err){0}) < 0
+                          ? 'W'
+                          : '.';
         }
         assert_string_equal(seen, lives[i][1]);
     }

@@ -11,16 +11,16 @@
 #define DISK(free)            "'disks':{'rkt':{'disk_free':" free "}}"
 #define NOTHING               "'name':'w'"
 
-static const struct json *report(struct arena *a, const char *members)
+static const struct machine_report *report(struct arena *a, const char *members)
 {
     const char *problems = strstr(members, "'problems'") ? "" : "'problems':[],";
-    cleanup_free char *text = xasprintf("{%s%s}", problems, members);
+    cleanup_free char *text = xasprintf("{'vault':'active',%s%s}", problems, members);
     struct json *parsed = NULL;
 
     for (char *quote; (quote = strchr(text, '\''));)
         *quote = '"';
     assert_int_equal(json_parse_object(a, slice_str(text_fmt(a, "%s", text)), &parsed, NULL), 0);
-    return parsed;
+    return report_read(a, ROLE_SERVER, parsed);
 }
 
 static void a_turn_fails_exactly_if_something_has_got_worse(void **state)
@@ -45,22 +45,23 @@ static void a_turn_fails_exactly_if_something_has_got_worse(void **state)
         {NOTHING, "'warning':'vulcand reports: the server a/1 at 127.0.0.1:80 is refused'", NULL},
         {"'warning':'flanneld reports: old'", "'warning':'flanneld reports: new'", NULL},
         {NOTHING, "'seal_fails':true", "would not unseal"},
+        {PACKET("ok"), "'probes':[]", "cannot be read"},
+        {PACKET("ok") ",'pods':'two'", PACKET("failed"), "another machine fails: lost"},
         {"'problems':['down']", "'warning':'flanneld reports: not looked for before'", NULL},
         {"'problems':['down']", "'problems':['down']", "down"},
     };
-    const struct machine worker = {"w", .role = ROLE_WORKER};
     __attribute__((cleanup(arena_deinit))) struct arena a;
 
     arena_init(&a, ARENA_MAX);
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct err e = {0};
-        const int r =
-            regression_check(&a, &worker, report(&a, cases[i][0]), report(&a, cases[i][1]), &e);
+        const int r = regression_check(&a, report(&a, cases[i][0]), report(&a, cases[i][1]), &e);
         if (cases[i][2] ? r != ERR_UNAVAILABLE || !strstr(e.msg, cases[i][2]) : r != 0)
             fail_msg("case %zu: %d %s", i, r, e.msg);
     }
-    assert_int_equal(regression_check(&a, &worker, NULL, report(&a, PACKET("failed")), NULL), 0);
-    assert_int_equal(regression_check(&a, &worker, NULL, NULL, NULL), ERR_UNAVAILABLE);
+    const struct machine_report *none = report_read(&a, ROLE_SERVER, NULL);
+    assert_int_equal(regression_check(&a, none, report(&a, PACKET("failed")), NULL), 0);
+    assert_int_equal(regression_check(&a, none, none, NULL), ERR_UNAVAILABLE);
 }
 
 int main(void)

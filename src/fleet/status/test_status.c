@@ -58,7 +58,7 @@ static struct report report_of(struct arena *a, struct machine *m, size_t i, con
                           "10.0.0.1", .key = "k", .role = i < 3 ? ROLE_SERVER : ROLE_WORKER,
                           .voter = i < 3};
     if (strcmp(changes, OFF) == 0 || strcmp(changes, REFUSES) == 0)
-        return (struct report){m, .failure = changes,
+        return (struct report){m, report_read(a, m->role, NULL), .failure = changes,
                                .code = *changes == 'o' ? ERR_UNAVAILABLE : ERR_USER_NOT_FOUND};
     struct json *json =
         parse(a, text_fmt(a,
@@ -70,7 +70,7 @@ static struct report report_of(struct arena *a, struct machine *m, size_t i, con
             json_remove(json, change->key);
         else
             json_set(json, change->key, json_clone(a, change));
-    return (struct report){m, json, .asked_s = NOW - 6, .received_s = NOW};
+    return (struct report){m, report_read(a, m->role, json), .asked_s = NOW - 6, .received_s = NOW};
 }
 
 /* Returns the number of lines. */
@@ -220,6 +220,19 @@ static void each_state_has_its_health_and_its_advice(void **state)
         check(&scenes[i]);
 }
 
+static void what_is_unknown_is_not_healthy(void **state)
+{
+    static const struct scene scenes[] = {
+        {{[1] = "'vault':'resting'"}, HEALTH_DEGRADED, {"b: its report cannot be read at 'vault'", "resting"}},
+        {{[1] = "'seal_fails':'yes'"}, HEALTH_DEGRADED, {"b: its report cannot be read at 'seal_fails'"}},
+        {{TIMER("new"), "'backup_timer':1", TIMER("masked")}, HEALTH_DEGRADED, {"no backup is known"}},
+        {{"'backup':{'time_s':999999000,'failed_s':'now'}"}, HEALTH_DEGRADED, {"failed: backup.json is damaged"}},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(scenes); i++)
+        check(&scenes[i]);
+}
+
 static void a_worker_speaks_only_for_itself_and_never_raw(void **state)
 {
     static const struct scene scenes[] = {
@@ -280,6 +293,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_state_has_its_health_and_its_advice),
+        cmocka_unit_test(what_is_unknown_is_not_healthy),
         cmocka_unit_test(a_worker_speaks_only_for_itself_and_never_raw),
         cmocka_unit_test(only_a_recent_check_that_reached_the_machine_passes),
         cmocka_unit_test(a_thousand_workers_fit_on_a_screen),

@@ -75,8 +75,8 @@ bool trusted_servers_unseal(struct fleet *f)
         return false;
     const struct report *reports = report_gather(f, ROLE_SERVER, &n);
     for (const struct report *r = reports; r < reports + n; r++)
-        if (!r->json || json_get_bool(r->json, "seal_fails", false) ||
-            slice_eq_str(json_get_str(r->json, "vault"), "sealed"))
+        if (!r->content->present || r->content->unreadable || r->content->vault.seal_fails ||
+            r->content->vault.mode == VAULT_IS_SEALED)
             return false;
     return true;
 }

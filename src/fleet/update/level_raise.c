@@ -1,10 +1,10 @@
 #include "fleet/update/level_raise.h"
 
 #include "base/version.h"
-#include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/level.h"
+#include "fleet/status/report.h"
 
 #define WAIT_S 20 /* An election passes within this time. */
 
@@ -25,16 +25,16 @@ void level_announce(struct fleet *f, FILE *out)
 static bool knows_level(const struct fleet *parent, const struct machine *m, FILE *out)
 {
     cleanup_fleet struct fleet f;
-    struct json *report = NULL;
+    const struct machine_report *report = NULL;
     struct err e = {0};
 
     fleet_init(&f);
     f.stage = parent->stage;
     f.self = parent->self;
     f.roster = parent->roster;
-    const char *why = api_call(&f, m, "/v1/report", NULL, API_TIMEOUT_MS, &report, &e) < 0
+    const char *why = report_ask(&f, m, REPORT_PLAIN, &report, &e) < 0
                           ? text_fmt(&f.a, "cannot be asked (%s)", text_printable(&f.a, e.msg))
-                          : level_obstacle(&f.a, json_get_str(report, "version"), stead_version);
+                          : level_obstacle(&f.a, slice_str(report->version), stead_version);
     if (why)
         fprintf(out,
                 "The fleet stays at level %" PRId64

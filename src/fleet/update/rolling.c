@@ -97,11 +97,12 @@ int rolling_check_health(struct fleet *f, void *rolling, struct err *e)
 {
     const struct rolling *ro = rolling;
     const struct machine *m = ro->machine;
-    struct json *report = NULL;
-    int r = ro->baseline ? report_ask_in_turn(f, m, &report, e)
-                         : api_call(f, m, "/v1/report", NULL, API_TIMEOUT_MS, &report, e);
+    const struct machine_report *report = NULL;
+    int r = report_ask(f, m, ro->baseline ? REPORT_IN_TURN : REPORT_PLAIN, &report, e);
 
-    r = r ?: regression_check(&f->a, m, ro->baseline, report, e);
+    if (r == 0)
+        r = ro->baseline ? regression_check(&f->a, ro->baseline, report, e)
+                         : report_check(report, e);
     return r < 0 ? unhealthy(f, m, r, e) : 0;
 }
 
@@ -109,8 +110,8 @@ int rolling_check_health(struct fleet *f, void *rolling, struct err *e)
 static int take_baseline(struct fleet *f, void *rolling, struct err *e)
 {
     struct rolling *ro = rolling;
-    struct json *report = NULL;
-    const int r = report_ask_in_turn(f, ro->machine, &report, e) ?: report_check(report, e);
+    const struct machine_report *report = NULL;
+    const int r = report_ask(f, ro->machine, REPORT_IN_TURN, &report, e) ?: report_check(report, e);
 
     if (r < 0)
         return unhealthy(f, ro->machine, r, e);

@@ -7,6 +7,7 @@
 
 #include "fleet/core/turn.h"
 #include "fleet/fleet.h"
+#include "fleet/status/report_read.h"
 
 #define ROLLING_TIMEOUT_MAX_S 86400
 
@@ -22,7 +23,8 @@ struct rolling {
     struct turn_view view;         /* Its machines are in the roster's order. */
     const struct machine *machine; /* The one that is being checked or restarted. */
     const struct json *shares;     /* NULL if the other servers unseal a vault. */
-    const struct json *baseline;   /* The machine's report from before its restart, during that. */
+    const struct machine_report
+        *baseline; /* The machine's report from before its restart, during that. */
     size_t restarted;
     bool locked;
 };
