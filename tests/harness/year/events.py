@@ -261,5 +261,7 @@ class Events:
                 host.wait()
                 self.undo(host, fault)
                 if self.event.kind == "boot-read-only":  # Each service has a copy of the mount from its start.
-                    self.judge.type(UNDOING, host, "systemctl reboot")
+                    self.record.typed[UNDOING] += 1
+                    host.reboot()
+                    self.judge.must(UNDOING, host, "stead ready --wait 2m")
         self.reboots(waiting)
