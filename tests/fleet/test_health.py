@@ -227,7 +227,8 @@ def test_a_pod_that_the_balancer_cannot_reach_degrades_the_fleet_and_holds_its_m
     _, a, w = fleet
     w.sh("""systemctl disable --now broken; systemctl reset-failed; sed -i 's/--port 80/& --backend web/' /etc/systemd/system/web.service
         systemctl daemon-reload; systemctl restart web""")
-    a.until("""stead vctl frontend upsert -id web -b web -route 'Host("web")'; stead status | grep 'backends ok'""")
+    a.sh("""stead vctl backend upsert -id web; stead vctl frontend upsert -id web -b web -route 'Host("web")'""")
+    a.until("stead status | grep 'backends ok'")
     w.sh("stead ready --before-restart; nft 'table inet t { chain f { type filter hook forward priority 0; tcp dport 80 drop; }; }'")
     try:
         assert not_ok(a) == {"a backends": "failed"}

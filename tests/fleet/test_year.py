@@ -25,8 +25,9 @@ def test_a_target_is_drawn_in_any_order_or_named():
         plan.choose(plan.single("drop udp", 1), targets)
 
 
-def watched(fails, healthy):
+def watched(fails, healthy, **member_since):
     timeline = rules.Timeline([ONE, TWO])
+    timeline.member_since.update(member_since)
     for now in range(100, 300, 2):
         for path in ONE, TWO:
             timeline.result(now, path, "refused" if fails(now, path) else "")
@@ -43,6 +44,11 @@ def watched(fails, healthy):
     (lambda now, path: True, lambda now: now > 200, {ONE, TWO})])
 def test_health_is_false_after_a_minute_of_failing_work(fails, healthy, lies):
     assert set(watched(fails, healthy).lies) == lies
+
+
+@pytest.mark.parametrize("joined, lies", [(200, {ONE, TWO}), (250, {ONE}), (float("inf"), {ONE})])
+def test_status_answers_only_for_the_time_in_which_a_machine_is_in_the_fleet(joined, lies):
+    assert set(watched(lambda now, path: True, lambda now: True, s2=joined).lies) == lies
 
 
 def test_an_outage_is_a_job_that_no_machine_serves():

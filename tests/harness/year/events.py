@@ -1,4 +1,5 @@
 """What happens to a fleet in a year. Each event ends with nothing broken that the fleet could not mend itself."""
+import math
 import pathlib
 import random
 import re
@@ -160,6 +161,7 @@ class Events:
     def join(self, server: Host, host: Host) -> None:
         line = re.findall(r"stead join \S+ \S+", self.judge.must(HARDWARE, server, "stead token --role server"))[0]
         self.judge.must(HARDWARE, host, line)
+        self.judge.timeline.member_since[host.name] = time.monotonic()
 
     def replace(self) -> None:
         name = self.choose(SERVERS)
@@ -167,6 +169,7 @@ class Events:
         self.world.hosts[name].power(False)
         time.sleep(OFF_S)
         self.judge.must(HARDWARE, other, f"stead remove {name}")
+        self.judge.timeline.member_since[name] = math.inf
         self.join(other, self.world.blank(name))
         self.world.run_timers()
 
@@ -178,6 +181,7 @@ class Events:
         first, *others = at_once(self.world.blank, SERVERS)
         first.sh("base64 -d >/root/backup", stdin=content)
         self.judge.must(HARDWARE, first, "stead restore /root/backup")
+        self.judge.timeline.member_since.update({host.name: math.inf for host in others})
         for host in others:
             self.join(first, host)
         self.world.run_timers()

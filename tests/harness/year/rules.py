@@ -24,6 +24,7 @@ class Timeline:
         self.healthy_since: dict[str, float] = {}
         self.down_since: dict[str, float] = {}
         self.lies: dict[Path, str] = {}
+        self.member_since: dict[str, float] = collections.defaultdict(float)  # It is infinite while a machine is not in the fleet.
         self.outages: dict[str, float] = {}  # The longest time for which each job has failed on all its paths.
 
     def result(self, now: float, path: Path, error: str) -> None:
@@ -43,7 +44,7 @@ class Timeline:
             return
         since = self.healthy_since.setdefault(server, now)
         for path, (first, last, error) in self.failures.items():
-            if last - max(first, since) > LIE_S and now - last < CALM_S:
+            if last - max(first, since, self.member_since[path[1]]) > LIE_S and now - last < CALM_S:
                 self.lies[path] = error
 
     def failing(self) -> dict[Path, str]:
