@@ -5,6 +5,7 @@
 #include "base/utf8.h"
 #include "vulcand/acme/acme.h"
 #include "vulcand/proxy/refusals.h"
+#include "vulcand/proxy/unserved.h"
 #include "vulcand/vulcand.h"
 
 #define REPEAT_MS 2000 /* how long the status line may lag behind the hosts */
@@ -42,6 +43,7 @@ static void show_bad_hosts(uv_timer_t *timer)
         return;
     cleanup_free char *why = hosts_warning(v) ?: proxy_listeners_warning(v->proxy) ?: acme_warning(v->acme);
     why = why ?: refusals_warning(&v->conf.destinations, v->routing) ?: sources_warning(v->sources);
+    why = why ?: unserved_warning(v->routing, uv_hrtime());
     cleanup_free char *warning = why ? xasprintf("warning: %s", why) : NULL;
     notify_problem(warning);
     if (warning) {

@@ -82,3 +82,16 @@ def test_only_what_release_0_3_has_served_stays_allowed(new_vulcand, new_backend
         assert v.stop() == 0
         (state / "etcd-copy").unlink()
         v.start()
+
+
+def test_a_backend_without_servers_shows_once_a_request_has_missed_them(new_vulcand, new_backend, systemd):
+    v = new_vulcand("-workers", 2, env={"NOTIFY_SOCKET": systemd.getsockname()})
+    v.route("idle", 'Path("/idle")')
+    v.route("shop", 'Path("/")')
+    assert v.get().status == 503
+    while not (line := systemd.recv(4096).decode()).startswith("STATUS=warning"):
+        pass
+    assert line.strip() == "STATUS=warning: the backend shop has no working server, and its requests get 503"
+    v.put("backends/shop/servers", Id="s", URL=new_backend())
+    while (line := systemd.recv(4096).decode().strip()) != "STATUS=":
+        assert "idle" not in line

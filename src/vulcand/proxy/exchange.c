@@ -10,6 +10,7 @@
 #include "vulcand/proxy/codec/gzip.h"
 #include "vulcand/proxy/mirror.h"
 #include "vulcand/proxy/pool.h"
+#include "vulcand/proxy/unserved.h"
 
 #define PARTS_PER_RUN      64        /* Tiny chunks must not keep other connections waiting. */
 #define KEPT_BYTES         (1 << 20) /* of a request's body, without MaxMemBodyBytes */
@@ -322,6 +323,8 @@ static void finish(struct exchange *x)
     exchange_free_probe(x);
     mirror_abort(&x->mirrors);
     gzip_free(x->gzip);
+    if (x->is_dispatched && x->result.status == 503 && dispatch_unserved_backend(&x->dispatch))
+        unserved_record(dispatch_unserved_backend(&x->dispatch), exchange_now_ns(x));
     if (x->is_dispatched)
         dispatch_end(&x->dispatch, &x->result, exchange_now_ns(x));
     stream_release(x->client);

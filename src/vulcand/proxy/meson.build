@@ -10,7 +10,7 @@ lib_vulcand_proxy = static_library('vulcand_proxy',
   'fetch.c', 'mirror.c', 'offload.c',
   'channel.c', 'client.c', 'exchange.c', 'exchange_response.c', 'h1_stream.c', 'h2_session.c', 'h2_stream.c', 'handover.c', 'health.c',
   'listener.c', 'pool.c',
-  'refusals.c',
+  'refusals.c', 'unserved.c',
   'proxy.c', 'resolver.c', 'scheduler.c', 'sockets.c',
   'accept.c', 'offers.c', 'threads.c', 'tunnel.c', 'udp.c', 'udp_socket.c',
   include_directories: inc, dependencies: deps)

@@ -145,6 +145,9 @@ void dispatch_response_head(struct dispatch *d, const struct http_header *header
  * result to out. Returns 0, or a negative code after which d->response is set. */
 int dispatch_rewrite_body(struct dispatch *d, struct slice body, struct buf *out);
 
+/* Returns the id of the backend if it had no server for the request, and otherwise NULL. */
+const char *dispatch_unserved_backend(const struct dispatch *d);
+
 /* What passed between the client and us. */
 struct dispatch_result {
     int status;              /* that the client got, or DISPATCH_STATUS_ABORTED */

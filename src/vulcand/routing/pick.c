@@ -65,10 +65,12 @@ bool step_enter_backend(struct dispatch *d, struct live_backend *b, uint64_t now
 {
     if (b && b->settings == d->routing->invalid_backend)
         return step_unavailable(d, "the value of the backend is invalid");
+    if (b) {
+        d->backend = b;
+        b->refs++;
+    }
     if (!b || !b->balancer.n)
         return step_unavailable(d, "the backend has no servers");
-    d->backend = b;
-    b->refs++;
     if (step_pick_server(d, false, now_ns))
         return true;
     if (b->balancer.servers[0]->is_udp != (d->frontend->traffic == MODEL_UDP))
@@ -76,6 +78,11 @@ bool step_enter_backend(struct dispatch *d, struct live_backend *b, uint64_t now
     return step_unavailable(d, b->balancer.n_unequal
                                    ? "all servers of the backend are down or have the Weight -1"
                                    : "all servers of the backend are down");
+}
+
+const char *dispatch_unserved_backend(const struct dispatch *d)
+{
+    return d->backend && d->n_attempts == 0 ? d->backend->id : NULL;
 }
 
 void step_leave_backend(struct dispatch *d)
