@@ -227,6 +227,10 @@ class Events:
     def delete(self) -> None:
         if planted := self.inflict(faults.objects(self.world)):
             self.judge.follow_advice(UNDOING)
+            # The advice may change once the fleet has restored what it can.
+            advised = time.monotonic()
+            if not planted[0].undo and not within(rules.LIE_S, lambda: self.judge.health(advised) == {"healthy"}):
+                self.judge.follow_advice(UNDOING)
             self.undo(self.first, *planted)
 
     def absurd(self) -> None:
