@@ -252,7 +252,10 @@ int fleet_lock(const char *name, unsigned wait_ms, struct err *e)
     cleanup_close int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     r = fd < 0 ? -errno : file_lock(fd, wait_ms);
     if (r == -EWOULDBLOCK)
-        return err_say(e, ERR_IN_USE, "another command of stead is at work, and holds %s", path);
+        return err_say(e, ERR_IN_USE,
+                       "another command of stead is at work, and holds %s; if Ctrl-Z has stopped "
+                       "it, continue it with 'fg'",
+                       path);
     return r < 0 ? err_set(e, r, "lock %s", path) : take_fd(&fd);
 }
 

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <sys/stat.h>
 
+#include "base/log.h"
 #include "base/beside.h"
 #include "base/help.h"
 #include "base/login_dir.h"
@@ -176,6 +177,7 @@ int main(int argc, char **argv)
         return 1;
     }
     umask(022);
+    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     /* tpm_load would set this later, when the agent has threads. */
     setenv("TSS2_LOG", "all+NONE", 0);
     (void)signal(SIGPIPE, SIG_IGN);

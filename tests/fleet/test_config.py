@@ -106,7 +106,7 @@ def test_a_command_that_is_stopped_holds_no_lock_of_the_agent(site):
         until ls -l /proc/$!/fd | grep -q roster.lock; do sleep 0.01; done
         kill -TSTP $!; sleep 0.2; systemctl kill -s CONT stead-etcd
         until grep -q '^State:.T' /proc/$!/status; do sleep 0.01; done
-        ls -l /proc/$!/fd; kill -CONT $!; wait -f $!"""
+        ls -l /proc/$!/fd; bg; wait -f $!"""
     assert "roster.lock" not in a.sh(script)
     a.until("stead status")
 
@@ -141,6 +141,8 @@ def test_the_window_and_the_reboot_lock_hold_maintenance(site):
     w.sh("systemctl restart stead-fleet")
     w.until("test -e /root/rebooted")
     assert "w holds the reboot lock" in refusal(a, "stead upgrade --from w --timeout 1s")
+    assert "w holds the reboot lock" in refusal(a, "stead config set --timeout 5s locksmith.LOCKSMITHD_DEBUG true")
+    a.sh("stead config set --skip w locksmith.LOCKSMITHD_DEBUG true; stead config unset --skip w locksmith.LOCKSMITHD_DEBUG")
 
 
 def test_a_new_server_gets_settings_and_secrets_and_gives_them_up(site):

@@ -23,6 +23,13 @@ RestartSec=5
 [Install]
 WantedBy=multi-user.target
 """
+# It is a name server that knows no name.
+UPSTREAM = """import socket
+s = socket.socket(type=socket.SOCK_DGRAM)
+s.bind(("", 5353))
+while True:
+    query, client = s.recvfrom(512)
+    s.sendto(query[:2] + bytes([0x81, 0x83]) + query[4:], client)"""
 WEB = "until test -e /gate/open; do /busybox sleep 0.1; done; exec /busybox httpd -f"
 
 
@@ -72,7 +79,7 @@ def test_pods_that_cannot_be_reached_from_outside_are_seen(fleet):
 
 
 @pytest.mark.parametrize("rule, complaint", [("type filter hook forward priority 0; drop;", "connection to another machine fails"),
-                                             ("type filter hook input priority 0; iifname eth0 tcp dport 53 drop;", "TCP port 53")])
+                                             ("type filter hook input priority 0; iifname eth0 tcp dport 2390 drop;", "TCP port 2390")])
 def test_a_machine_is_not_ready_until_it_is_as_well_as_before_its_restart(fleet, rule, complaint):
     _, a, w = fleet
     a.until("stead status")
@@ -89,18 +96,31 @@ def test_a_machine_is_not_ready_until_it_is_as_well_as_before_its_restart(fleet,
     w.sh("stead ready; test ! -e /var/lib/stead-fleet/baseline.json")
 
 
-def test_a_port_that_was_open_is_demanded_until_the_operator_accepts_its_loss(fleet):
+def test_a_listener_must_be_open_until_the_operator_accepts_that_it_is_not(fleet):
     _, a, _ = fleet
-    a.sh("""stead status; nft 'table inet t { chain i { type filter hook input priority 0; iifname eth0 tcp dport 8443 drop; }; }'
+    a.sh("""stead status; nft 'table inet t { chain i { type filter hook input priority 0; iifname eth0 tcp dport { 8443, 9000 } drop; }; }'
         for port in 8443 8444; do stead vctl listener upsert -id p$port -proto http -addr 0.0.0.0:$port; done""")
     try:
         a.until("curl -s 127.0.0.1:8443; curl -s 127.0.0.1:8444")
-        a.sh("stead status; nft add rule inet t i iifname eth0 tcp dport 8444 drop")
-        assert "a: another machine's connection to a port fails: w no longer reaches TCP port 8444\n" in a.sh("stead status", status=1)
-        assert "TCP port 8444" in a.sh("stead doctor", status=1)
+        assert "a: another machine's connection to a port fails: w cannot reach TCP port 8443\n" in a.sh("stead status", status=1)
         a.sh("stead ready --accept; stead status")
+        assert "cannot reach TCP port 9000" in refusal(a, "stead config set --timeout 8s vulcand.port 9000")
+        a.until("stead status")
+        a.sh("nft add rule inet t i iifname eth0 tcp dport 8444 drop")
+        assert "TCP port 8444\n" in a.sh("stead doctor", status=1)
     finally:
         a.sh("nft delete table inet t; stead vctl listener rm -id p8443; stead vctl listener rm -id p8444")
+
+
+def test_a_setting_that_ends_the_forwarding_of_names_is_taken_back(fleet):
+    _, a, _ = fleet
+    a.sh("systemd-run -u upstream python3 -c \"$(cat)\"", stdin=UPSTREAM)
+    try:
+        a.sh(f"stead config set skydns.SKYDNS_NAMESERVERS {a.address}:5353")
+        said = refusal(a, f"stead config set --timeout 8s skydns.SKYDNS_NAMESERVERS {a.address}:5335")
+        assert "look-up of an outside name fails" in said and "no machine has it" in said
+    finally:
+        a.sh("systemctl stop upstream; stead config unset skydns.SKYDNS_NAMESERVERS")
 
 
 def test_a_pod_is_tried_through_the_balancer(fleet):
@@ -155,11 +175,11 @@ def test_only_the_expected_answers_pass(fleet):
 
 
 def test_the_probes_read_what_the_fleet_has_stored_and_the_agent_stores_it_again(fleet):
-    made, a, w = fleet
+    made, a, _ = fleet
     name = "/skydns/local/skydns/dns/stead-probe"
-    made.vault(a, "kv put secret/shared/stead-probe fleet=another")
-    assert "does not have the fleet's value" in w.sh("stead doctor", status=1)
-    # The agent may store the name again before a probe has seen it.
+    # The agent may store either again before a probe has seen it.
+    a.until(f"""VAULT_TOKEN={made.root_token} stead vault kv put secret/shared/stead-probe fleet=another
+        stead doctor | grep "does not have the fleet's value" """)
     a.until(f"""stead etcdctl del {name}; stead status | grep "lacks the fleet's record" """)
     a.until("stead doctor >/dev/null || :; stead status")
     fleet_id = json.loads(a.sh("cat /var/lib/stead-fleet/roster.json"))["settings"]["id"]

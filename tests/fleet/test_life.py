@@ -228,6 +228,8 @@ def test_a_second_cluster_gets_no_clients_and_its_server_joins_again(world):
     else:
         a.sh("""stead vault operator unseal $(stead vault operator init -key-shares=1 -key-threshold=1 | sed -n 's/^Unseal Key 1: //p')
             systemctl start stead-fleet""")
+        # The record alone proves nothing, because the last agent may have seen its vault stop.
+        a.until("stead ready 2>&1 | grep 'second cluster'")
         b.until("""stead etcdctl get /stead/fleet/machines/a | grep '"sealed":true'""")
     cause = f"{name} is a second cluster"
     assert cause in refusal(a, "stead ready") and cause in w.sh("stead status", status=None)

@@ -99,10 +99,17 @@ def test_a_deleted_user_or_login_stays_deleted_until_the_operator_says_otherwise
 
 def test_a_deleted_record_is_noticed_and_a_server_has_a_copy_of_its_own(site: Site) -> None:
     site.a.sh("stead etcdctl del /stead/fleet/machines/c")
-    site.a.until("stead status | grep 'c has rights in etcd and vault, but no record'")
+    site.a.until("stead status | grep 'voter c has no record'")
+    assert "delete" not in site.a.sh("stead doctor", status=1).replace("Deleted", "")
+    assert "type 'stead repair' here" in site.c.sh("stead doctor", status=1)
     assert "etcd has the record of c again" in site.c.sh("stead repair")
     wait_working(site)
     assert "3 servers" in site.a.sh("stead status")
+    record = site.a.sh("stead etcdctl get --print-value-only /stead/fleet/machines/w")
+    site.a.sh("stead etcdctl del /stead/fleet/machines/w")
+    site.a.until("stead status | grep 'w has rights in etcd and vault, but no record'")
+    site.a.sh("stead etcdctl put /stead/fleet/machines/w", stdin=record)
+    wait_working(site)
 
 
 def test_the_keys_restore_the_logins_and_their_own_copy(site: Site) -> None:

@@ -102,7 +102,7 @@ def test_doctor_finds_rights_that_belong_to_no_machine(site):
         site.fleet.vault(site.a, f"write auth/stead/certs/{login} certificate=@/etc/stead/pki/ca.pem")
     said = site.a.sh("stead doctor", status=None)
     assert re.findall(r"(\S+) belongs to no machine", said) == users + logins, said
-    site.a.sh("\n".join([f"export VAULT_TOKEN={site.fleet.root_token}", *re.findall("made it, type '(.*?)'", said)]))
+    site.a.sh("\n".join([f"export VAULT_TOKEN={site.fleet.root_token}", *re.findall("still runs, type '(.*?)'", said)]))
     assert "ok       users and logins" in site.a.sh("stead doctor", status=None)
 
 

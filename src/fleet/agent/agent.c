@@ -307,7 +307,6 @@ static int run_agent(struct fleet *unused, const void *options, char **args, str
     /* The kernel takes back no locked page from within the heap, so pages of logs stay out of it.
      */
     mallopt(M_MMAP_THRESHOLD, 32 * 1024);
-    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     uv_loop_init(&agent.loop);
     uv_timer_init(&agent.loop, &agent.timer);
     list_init(&agent.jobs);

@@ -64,7 +64,6 @@ void agent_start_webhook(struct agent *agent)
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     alarm(WEBHOOK_RUN_MAX_S);
-    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     const int r = fleet_load(f, e);
     return r == 0 && f->stage == STAGE_MEMBER ? webhook_run(f, e) : r;
 }

@@ -133,9 +133,29 @@ int reconcile_roster(struct fleet *f, struct err *e)
     return refresh_roster(&(struct round){f}, e);
 }
 
+/* A move changes a member's URL before its record, and a founder's member may have any name. */
+static bool has_record(struct fleet *f, const struct member *member)
+{
+    roster_each_server (m, &f->roster)
+        if (strcmp(m->name, member->name) == 0 ||
+            strcmp(etcd_peer_url(f, m), member->peer_url) == 0)
+            return true;
+    return false;
+}
+
 static int check_etcd(struct round *round, struct err *e)
 {
-    return round->f->met_second_etcd ? guard_stop_second_etcd(round->f, e) : 0;
+    struct fleet *f = round->f;
+
+    if (f->met_second_etcd)
+        return guard_stop_second_etcd(f, e);
+    for (size_t i = 0; round->confirmed && f->stage == STAGE_MEMBER && i < round->members.n; i++) {
+        const struct member *member = &round->members.v[i];
+        if (member->voter && !has_record(f, member))
+            return err_say(e, ERR_CONFIG, "etcd's voter %s has no record in the fleet",
+                           member->name);
+    }
+    return 0;
 }
 
 /* A second vault counts as sealed, so that no agent sends clients to it. */

@@ -173,6 +173,9 @@ int offsite_fetch(struct arena *a, const char **path, int *ret_fd, struct err *e
         return list_backups(a, &store, *path, fd, e);
     const int r = s3_get(a, &store, *path, fd, e)
                       ?: archive_read(a, fd, NULL, NULL, &(struct manifest){0}, e);
+    if (r == ERR_CONFIG && !strstr(slash, ".tar"))
+        return err_say(e, r, "%s: %s; with a slash at its end, the backups there are listed", *path,
+                       e->msg);
     if (r < 0)
         return r == ERR_USAGE ? r : err_wrap(e, r, "%s", *path);
     *path = text_fmt(a, "/proc/self/fd/%d", fd);

@@ -1,5 +1,6 @@
 #include "fleet/backup/s3.h"
 
+#include "crypto/x509/read.h"
 #include <openssl/evp.h>
 #include <openssl/md5.h>
 #include <poll.h>
@@ -79,6 +80,16 @@ static int attempt(struct http_session *session, struct copy *c, struct err *e)
                    "the store responds with %u %s", status, s3_error_code(c->a, c->refusal));
 }
 
+int s3_check_ca(const char *path, struct err *e)
+{
+    cleanup_x509 X509 *ca = NULL;
+    const int r = x509_read_file(path, &ca);
+
+    if (r == -EBADMSG)
+        return err_say(e, ERR_CONFIG, "the store's CA file %s has no certificate in PEM", path);
+    return r < 0 ? err_say(e, ERR_CONFIG, "read the store's CA file %s: %s", path, err_text(r)) : 0;
+}
+
 static int transfer(struct copy *c, const struct s3_store *store, struct err *e)
 {
     const struct http_session_conf conf = {.user_agent = user_agent_stead,
@@ -92,6 +103,8 @@ static int transfer(struct copy *c, const struct s3_store *store, struct err *e)
     cleanup_http_session struct http_session *session = NULL;
     int r = *store->endpoint ? s3_endpoint_check(store->endpoint, e) : 0;
 
+    if (r == 0 && *store->ca_file)
+        r = s3_check_ca(store->ca_file, e);
     r = r ?: s3_location_check(c->location, e) ?: s3_region_check(region, e);
     r = r ?: s3_credentials_check(store->credentials, e) ?: http_session_new(&conf, &session, e);
     if (r < 0)

@@ -24,5 +24,7 @@ int s3_get(struct arena *a, const struct s3_store *store, const char *location, 
  * overwrites fd, and may also return ERR_MALFORMED or ERR_LIMIT. */
 int s3_list_backups(struct arena *a, const struct s3_store *store, const char *location, int fd,
                     struct json **ret, struct err *e);
+/* Returns 0, or ERR_CONFIG unless this machine can read a certificate from that file. */
+int s3_check_ca(const char *path, struct err *e);
 
 #endif

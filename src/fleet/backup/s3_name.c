@@ -57,8 +57,10 @@ int s3_credentials_check(const char *value, struct err *e)
 
     for (const char *p = value; *p; p++)
         good &= *p > ' ' && *p <= '~';
+    good &= *value != '"' && *value != '\'';
     return good ? 0
-                : err_say(e, ERR_USAGE, "expected ACCESS_KEY_ID:SECRET_ACCESS_KEY, without spaces");
+                : err_say(e, ERR_USAGE,
+                          "expected ACCESS_KEY_ID:SECRET_ACCESS_KEY, without spaces or quotes");
 }
 
 const char *s3_url(struct arena *a, const char *endpoint, const char *region, const char *location)

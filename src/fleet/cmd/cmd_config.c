@@ -3,6 +3,7 @@
 #include "base/file.h"
 #include "base/utf8.h"
 #include "cli/ask.h"
+#include "fleet/backup/s3.h"
 #include "fleet/balancer/balancer.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
@@ -80,7 +81,7 @@ static int take_value(struct fleet *f, char *argument, struct config_change *c, 
 
     if (strcmp(argument, "-") == 0)
         return read_value(f, k, &c->value, e);
-    c->value = argument;
+    c->value = secret ? argument : clean_value(&f->a, slice_str(argument));
     if (!secret)
         return 0;
     explicit_bzero(argument, strlen(argument));
@@ -162,6 +163,8 @@ static int run_change(struct fleet *f, const void *options, char **args, struct 
         r = challenger_check_fleet(f, e);
     if (r == 0 && c.value)
         r = balancer_check_setting(f, c.key, c.value, e);
+    if (r == 0 && c.value && strcmp(c.key, "backup-s3-ca-file") == 0)
+        r = s3_check_ca(c.value, e);
     if (r < 0)
         return r;
     if (o->dry_run)

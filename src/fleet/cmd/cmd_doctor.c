@@ -111,9 +111,7 @@ static bool check_membership(struct doctor *d)
         knowing += d->servers[i].content->present;
     }
     if (d->f->stage == STAGE_MEMBER && refusing && !knowing)
-        doctor_problem(d,
-                       "If 'stead status' on a server does not list it, type 'stead leave --local' "
-                       "here, and join again.",
+        doctor_problem(d, status_advice_if_unknown(d->f->self.role),
                        "the servers do not know this machine");
     for (const struct report *r = d->reports; r < d->reports + d->n_reports; r++)
         if (is_self(d, r))
@@ -216,7 +214,8 @@ static bool check_health(struct doctor *d)
             json_each (problem, json_get(row, "problems"))
                 say_problem(d, status, text_copy(a, problem->text));
     json_each (item, json_get(status, "problems"))
-        if (!json_get(item, "machines")->n)
+        if (!json_get(item, "machines")->n ||
+            text_array_has(json_get(item, "machines"), d->f->self.name))
             say_problem(d, status, text_member(a, item, "text"));
     json_each (item, json_get(status, "notes"))
         if (text_array_has(json_get(item, "machines"), d->f->self.name) &&

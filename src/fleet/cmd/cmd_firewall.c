@@ -8,7 +8,6 @@
 #include "fleet/firewall/script.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/found.h"
-#include "fleet/status/probe.h"
 
 #define LISTENERS_PREFIX "vulcand/listeners/"
 #define RULESET_MAX      (64u << 20) /* kube-proxy has some kilobytes of rules for each service. */
@@ -359,9 +358,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (fclose(s.out) != 0 || cut)
         return err_set(e, -ENOBUFS, "write the commands");
     const char *script = text_copy(&f->a, buf_slice(&written));
-    /* The new rules may close ports on purpose. */
     if (r == 0 && o->apply)
-        r = apply(script, e) ?: remember_sources(f, o, e) ?: fleet_remove_file(PORTS_FILE, e);
+        r = apply(script, e) ?: remember_sources(f, o, e);
     if (r < 0)
         return r;
     if (o->apply)

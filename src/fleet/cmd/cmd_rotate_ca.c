@@ -1,6 +1,7 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/machine/plan.h"
+#include "fleet/pki/cert.h"
 #include "fleet/pki/rotate.h"
 
 struct options {
@@ -55,8 +56,12 @@ static int make_plan(struct plan *p, struct err *e)
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     struct plan plan = {f};
-    int r = fleet_load_member(f, ROLE_SERVER, e) ?: registry_refresh(f, NULL, e) ?: make_plan(&plan, e);
+    int r = fleet_load_member(f, ROLE_SERVER, e);
 
+    if (r == 0 && (r = registry_refresh(f, NULL, e)) < 0 && !cert_client_is_current(f))
+        return err_say(
+            e, r, "%s. Check the date, and type 'stead unseal', which renews certificates", e->msg);
+    r = r ?: make_plan(&plan, e);
     if (r < 0)
         return r;
     if (((const struct options *)options)->dry_run) {

@@ -243,7 +243,6 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     struct daemon d = {clock_mono_ns(&clock_system)};
     struct err last = {0};
 
-    log_setup(LOG_INFO, LOG_KV, STDERR_FILENO);
     notify_tell(NOTIFY_READY);
     for (;;) {
         struct err problem = {0};

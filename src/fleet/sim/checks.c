@@ -23,9 +23,10 @@ static bool works(const struct world *w, const struct host *h, enum probe_kind k
         [PROBE_NAME] = services && !h->memory.dns_blocked && model_read_etcd(w, h) == 0,
         [PROBE_PACKET] = services && h->files.rkt_network && w->data.subnets[h->files.key],
         [PROBE_INBOUND] = services && h->files.rkt_network && w->data.subnets[h->files.key],
-        [PROBE_SIGNATURE] = true, /* No life deletes the CA. */
-        [PROBE_BACKENDS] = true,  /* No life has a backend. */
-        [PROBE_PORTS] = true,     /* No life closes a TCP port. */
+        [PROBE_SIGNATURE] = true,  /* No life deletes the CA. */
+        [PROBE_BACKENDS] = true,   /* No life has a backend. */
+        [PROBE_FORWARDING] = true, /* No life has a name server outside. */
+        [PROBE_PORTS] = true,      /* No life closes a TCP port. */
         [PROBE_BALANCER] =
             h->files.role == ROLE_WORKER ||
             (services && (!w->data.host_key || w->data.host_key == h->files.seal_key)),

@@ -43,6 +43,18 @@ static const struct json *list_logins(struct doctor *d)
     return logins;
 }
 
+/* Such a server has only lost its record, and deleting its rights would take it down. */
+static bool is_of_unlisted_member(const struct fleet *f, const struct members *members,
+                                  const char *right)
+{
+    for (const struct member *m = members->v; m < members->v + members->n; m++) {
+        cleanup_free char *dotted = xasprintf(".%s.", right), *name = xasprintf(".%s.", m->name);
+        if (*m->name && !roster_find_name(&f->roster, m->name) && strstr(dotted, name))
+            return true;
+    }
+    return false;
+}
+
 /* Without etcd or vault, the requests would only delay the findings that matter. */
 static bool is_healthy_server(const struct doctor *d)
 {
@@ -55,6 +67,7 @@ static bool is_healthy_server(const struct doctor *d)
 bool doctor_access(struct doctor *d)
 {
     const struct json *users = NULL;
+    struct members members = {0};
     struct fleet *f = d->f;
     struct err e = {0};
 
@@ -62,24 +75,27 @@ bool doctor_access(struct doctor *d)
         return false;
     const struct json *logins = list_logins(d);
     /* The roster is read last, because a machine gets its record before its rights. */
-    if (etcd_list_users(f, &users, &e) < 0 || registry_refresh(f, NULL, &e) < 0) {
+    if (etcd_list_users(f, &users, &e) < 0 || registry_refresh(f, &members, &e) < 0) {
         doctor_warning(d, "", "not checked: the machines' users and logins: %s", e.msg);
         return true;
     }
     json_each (item, users) {
         const char *user = text_copy(&f->a, item->key);
-        if (is_stray_user(f, user))
-            doctor_warning(
-                d,
-                text_fmt(&f->a, "Unless you made it, type 'stead etcdctl user delete %s'.", user),
-                "etcd's user %s belongs to no machine", user);
+        if (is_stray_user(f, user) && !is_of_unlisted_member(f, &members, user))
+            doctor_warning(d,
+                           text_fmt(&f->a,
+                                    "Unless you made it or its machine still runs, type 'stead "
+                                    "etcdctl user delete %s'.",
+                                    user),
+                           "etcd's user %s belongs to no machine", user);
     }
     json_each (item, logins) {
         const char *login = text_copy(&f->a, item->text);
-        if (is_stray_login(f, login))
+        if (is_stray_login(f, login) && !is_of_unlisted_member(f, &members, login))
             doctor_warning(d,
                            text_fmt(&f->a,
-                                    "Unless you made it, type 'stead vault delete " VAULT_AUTH
+                                    "Unless you made it or its machine still runs, type 'stead "
+                                    "vault delete " VAULT_AUTH
                                     "/certs/%s' with an administrator's token.",
                                     login),
                            "vault's login %s belongs to no machine", login);

@@ -8,7 +8,7 @@
 #define FAILURE_KEPT_S INT64_C(300)
 
 const char *const probe_names[] = {"write",   "secret",    "name",     "packet", "balancer",
-                                   "inbound", "signature", "backends", "ports"};
+                                   "inbound", "signature", "backends", "ports",  "forwarding"};
 const char *const probe_state_names[] = {"", "ok", "failed", "unknown"};
 const char *const disk_names[] = {"etcd", "vault", "vault's logs", "rkt", "the agent"};
 const char *const vault_mode_names[] = {"down",    "sealed", "waiting",

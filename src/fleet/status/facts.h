@@ -14,15 +14,16 @@
 #define PROBLEM_NOT_YET_VALID "a certificate is not valid yet"
 
 enum probe_kind {
-    PROBE_WRITE,     /* To etcd: a server's own member, or through a worker's proxy. */
-    PROBE_SECRET,    /* From vault, by the same ways. */
-    PROBE_NAME,      /* A look-up from inside a pod. */
-    PROBE_PACKET,    /* From inside a pod to a pod of another machine, and back. */
-    PROBE_BALANCER,  /* A request to this machine's load balancer. */
-    PROBE_INBOUND,   /* From another machine and its pod to a pod of this one. */
-    PROBE_SIGNATURE, /* A certificate from the fleet's CA. Only the active vault's server tries. */
-    PROBE_BACKENDS,  /* From a load balancer to the pods that its backends list. */
-    PROBE_PORTS,     /* From another machine to the services' ports that have been open before. */
+    PROBE_WRITE,      /* To etcd: a server's own member, or through a worker's proxy. */
+    PROBE_SECRET,     /* From vault, by the same ways. */
+    PROBE_NAME,       /* A look-up from inside a pod. */
+    PROBE_PACKET,     /* From inside a pod to a pod of another machine, and back. */
+    PROBE_BALANCER,   /* A request to this machine's load balancer. */
+    PROBE_INBOUND,    /* From another machine and its pod to a pod of this one. */
+    PROBE_SIGNATURE,  /* A certificate from the fleet's CA. Only the active vault's server tries. */
+    PROBE_BACKENDS,   /* From a load balancer to the pods that its backends list. */
+    PROBE_PORTS,      /* From another machine to the services' ports that have been open before. */
+    PROBE_FORWARDING, /* A look-up that skydns passes on. It is made only in a turn. */
     PROBE_KINDS
 };
 enum probe_state { PROBE_NONE, PROBE_OK, PROBE_FAILED, PROBE_UNKNOWN };

@@ -29,9 +29,10 @@ static const struct {
     [PROBE_BACKENDS] = {"the load balancer's connection to a pod",
                         "The pod must listen at that port, and both firewalls must let it through. "
                         "If the pod is gone, remove its entry with 'stead vctl server rm'."},
+    [PROBE_FORWARDING] = {"a pod's look-up of an outside name", "Check skydns's name servers."},
     [PROBE_PORTS] = {"another machine's connection to a port",
-                     "Check both firewalls. If you have closed the port on purpose, type 'stead "
-                     "ready --accept' there."},
+                     "Check both firewalls: a new listener needs 'stead firewall --apply' again. "
+                     "If the port is closed on purpose, type 'stead ready --accept' there."},
 };
 
 static void add(struct arena *a, struct json *list, bool unknown, const char *text,
@@ -61,7 +62,7 @@ struct json *status_find_in_probes(struct arena *a, const struct machine_report 
     for (enum probe_kind i = 0; i < PROBE_KINDS; i++) {
         const struct probe probe = status_read_probe(a, report, i);
         if (probe.state == PROBE_FAILED)
-            add(a, list, false, probe.why, probes[i].advice);
+            add(a, list, false, probe.why, status_advice(probe.why) ?: probes[i].advice);
         else if (probe.state == PROBE_UNKNOWN)
             add(a, list, true, probe.why, "");
     }

@@ -62,6 +62,8 @@ void probe_all(struct fleet *f, bool in_turn, uint64_t deadline_ns,
         [PROBE_INBOUND] = {asks_servers ? probe_inbound_by_balancer : probe_inbound},
         [PROBE_SIGNATURE] = {probe_signature},
         [PROBE_BACKENDS] = {in_turn ? probe_backends_in_turn : probe_backends},
+        /* A fleet need not have name servers outside, so only a change is judged. */
+        [PROBE_FORWARDING] = {in_turn ? probe_forwarding : skip},
         [PROBE_PORTS] = {asks_servers ? probe_ports : skip},
     };
 

@@ -22,8 +22,8 @@ const char *probe_logins(struct fleet *f, uint64_t deadline_ns);
 #define PORTS_FILE STATE_DIR "/ports.json"
 
 /* Serves the path by which a machine has this one connect to it. The body may have "ports" with
- * whether each was open, the address of the caller's "pod", and the "subnet" of its pods. Only
- * addresses of the pods' network and the caller's address in the roster are tried. */
+ * whether each has to be open, the address of the caller's "pod", and the "subnet" of its pods.
+ * Only addresses of the pods' network and the caller's address in the roster are tried. */
 #define REACH_ROUTE "/v1/reach"
 int probe_serve_reach(struct fleet *f, const struct machine *caller, const struct json *body,
                       struct json **ret, struct err *e);
@@ -31,7 +31,8 @@ int probe_serve_reach(struct fleet *f, const struct machine *caller, const struc
 /* Each sets e if it returns PROBE_FAILED or PROBE_UNKNOWN. */
 typedef enum probe_state probe_function(struct fleet *f, uint64_t deadline_ns, struct err *e);
 probe_function probe_write, probe_secret, probe_name, probe_packet, probe_balancer, probe_inbound,
-    probe_inbound_by_balancer, probe_signature, probe_backends, probe_backends_in_turn, probe_ports;
+    probe_inbound_by_balancer, probe_signature, probe_backends, probe_backends_in_turn, probe_ports,
+    probe_forwarding;
 
 /* It allows for one lost packet. */
 #define PROBE_ATTEMPT_MS 1200u

@@ -15,9 +15,9 @@
 /* A firewall may drop a port of every machine, and each attempt then takes a thread this long. */
 #define NEW_PORT_MS 200
 
-/* Adds to `open` those of the wanted ports whose value is was_open. */
+/* Adds to `open` those of the wanted ports whose value is is_demanded. */
 static void try_ports(struct fleet *f, const char *address, const struct json *wanted,
-                      bool was_open, struct json *open)
+                      bool is_demanded, struct json *open)
 {
     unsigned ports[CONNECT_PORTS_MAX];
     int errors[CONNECT_PORTS_MAX];
@@ -27,10 +27,10 @@ static void try_ports(struct fleet *f, const char *address, const struct json *w
         const char *text = text_copy(&f->a, port->key);
         const unsigned long number = strtoul(text, NULL, 10);
         if (n < CONNECT_PORTS_MAX && number > 0 && number <= UINT16_MAX &&
-            json_get_bool(wanted, text, false) == was_open)
+            json_get_bool(wanted, text, false) == is_demanded)
             ports[n++] = (unsigned)number;
     }
-    connect_try_ports(address, ports, n, was_open ? PROBE_ATTEMPT_MS : NEW_PORT_MS, errors);
+    connect_try_ports(address, ports, n, is_demanded ? PROBE_ATTEMPT_MS : NEW_PORT_MS, errors);
     for (size_t i = 0; i < n; i++)
         json_set_cstr(open, text_fmt(&f->a, "%u", ports[i]), json_bool(&f->a, errors[i] == 0));
 }

@@ -59,41 +59,75 @@ static bool has_known_answer(const struct fleet *f, const struct dns_message *m,
     return false;
 }
 
-enum probe_state probe_name(struct fleet *f, uint64_t deadline_ns, struct err *e)
+/* Asks this machine's skydns from the pod. Returns PROBE_OK with any response. */
+static enum probe_state ask_skydns(struct fleet *f, const char *text, uint16_t type,
+                                   uint64_t deadline_ns, struct dns_message *ret, struct err *e)
 {
-    const struct service *skydns = service_find("skydns");
-    const char *where = text_host_port(&f->a, f->self.address, PORT_DNS);
+    struct dns_name name = {0};
     struct ip server = {0}, own;
 
-    if (!service_applies(f, skydns) || !probe_pod_applies(f))
+    if (!service_applies(f, service_find("skydns")) || !probe_pod_applies(f))
         return PROBE_NONE;
     (void)ip_parse(slice_str(f->self.address), &server);
     cleanup_close int fd = probe_pod_socket(f, server.family, SOCK_DGRAM, &own, e);
     if (fd < 0)
         return PROBE_UNKNOWN;
-    const union probe_address to = probe_address_of(server, PORT_DNS);
-    const bool has_canary = canary_applies(&f->roster.settings);
-    const uint16_t type = has_canary ? DNS_TXT : DNS_SOA;
-    const char *text = has_canary ? canary_name(f) : canary_domain(f);
-    struct dns_name name = {0};
     if (dns_name_parse(slice_str(text), &name) < 0) {
         err_say(e, ERR_CONFIG, "SKYDNS_DOMAIN is no domain");
         return PROBE_UNKNOWN;
     }
-    struct dns_message m = {
+    const union probe_address to = probe_address_of(server, PORT_DNS);
+    *ret = (struct dns_message){
         .flags = DNS_RD, .name = dns_name_slice(&name), .type = type, .class = DNS_IN};
     int r = connect(fd, &to.any, sizeof to) < 0 ? -errno : -ETIMEDOUT;
     for (int i = 0; i < QUERIES && r == -ETIMEDOUT; i++)
-        r = look_up(f, fd, &m, deadline_ns);
+        r = look_up(f, fd, ret, deadline_ns);
     if (r < 0)
-        err_set(e, r, "ask %s", where);
-    else if (m.rcode != DNS_NOERROR && m.rcode != DNS_NXDOMAIN)
-        err_say(e, ERR_UNAVAILABLE, "%s responds with the error %d", where, m.rcode);
-    else if (!has_known_answer(f, &m, type))
-        err_say(e, ERR_NOT_FOUND, "%s lacks the fleet's record for %s", where, text);
-    else
+        err_set(e, r, "ask %s", text_host_port(&f->a, f->self.address, PORT_DNS));
+    return r < 0 ? PROBE_FAILED : PROBE_OK;
+}
+
+static enum probe_state judge_rcode(struct fleet *f, const struct dns_message *m, struct err *e)
+{
+    if (m->rcode == DNS_NOERROR || m->rcode == DNS_NXDOMAIN)
         return PROBE_OK;
+    err_say(e, ERR_UNAVAILABLE, "%s responds with the error %d",
+            text_host_port(&f->a, f->self.address, PORT_DNS), m->rcode);
     return PROBE_FAILED;
+}
+
+enum probe_state probe_name(struct fleet *f, uint64_t deadline_ns, struct err *e)
+{
+    const bool has_canary = canary_applies(&f->roster.settings);
+    const uint16_t type = has_canary ? DNS_TXT : DNS_SOA;
+    const char *text = has_canary ? canary_name(f) : canary_domain(f);
+    struct dns_message m = {0};
+    enum probe_state state = ask_skydns(f, text, type, deadline_ns, &m, e);
+
+    if (state == PROBE_OK)
+        state = judge_rcode(f, &m, e);
+    if (state != PROBE_OK || has_known_answer(f, &m, type))
+        return state;
+    err_say(e, ERR_NOT_FOUND, "%s lacks the fleet's record for %s",
+            text_host_port(&f->a, f->self.address, PORT_DNS), text);
+    return PROBE_FAILED;
+}
+
+/* Any name server denies a name below "invalid" (RFC 6761, section 6.4), and no cache has a random
+ * one. Forwarding that is turned off or refused is so on purpose. */
+enum probe_state probe_forwarding(struct fleet *f, uint64_t deadline_ns, struct err *e)
+{
+    const char *text = text_fmt(&f->a, "%s.stead-probe.invalid", fleet_random_hex(f, 8)),
+               *settings = "";
+    struct dns_message m = {0};
+
+    if (fleet_read_file(f, service_find("skydns")->path, &settings, NULL) == 0 &&
+        strstr(settings, "-no-rec=true"))
+        return PROBE_NONE;
+    const enum probe_state state = ask_skydns(f, text, DNS_A, deadline_ns, &m, e);
+    if (state != PROBE_OK)
+        return state;
+    return m.rcode == DNS_REFUSED ? PROBE_NONE : judge_rcode(f, &m, e);
 }
 
 static bool read_subnet_env(struct fleet *f, struct subnet_env *ret)

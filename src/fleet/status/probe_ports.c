@@ -1,11 +1,13 @@
 /*
  * The probe of the ports at which the fleet's services listen. Only the operator knows which of
- * them should be open, so it demands those that have been open before.
+ * them should be open. So it demands those that have been open before, and each new listener of
+ * vulcand, which was made for clients.
  */
 #include "fleet/status/probe.h"
 
 #include <pwd.h>
 
+#define BALANCER_USER    "stead-vulcand"
 #define TCP_STATE_LISTEN 0x0a
 /* A port that has never been open keeps a peer waiting, so it is tried rarely. */
 #define CLOSED_KEPT_S 600
@@ -13,19 +15,20 @@
  * changing could exceed this, and the record then begins anew. */
 #define RECORDED_MAX 256
 
-static const char *const service_users[] = {"stead-etcd", "stead-vault", "stead-skydns",
-                                            "stead-vulcand", KUBE_USER};
+/* skydns is left out, because a machine's clients ask its own. */
+static const char *const service_users[] = {BALANCER_USER, "stead-etcd", "stead-vault", KUBE_USER};
 
-/* Returns 1, 0 or a negated errno. */
-static int is_service_user(uid_t uid)
+/* Gives one of service_users, or NULL. Returns 0 or a negated errno. */
+static int find_service_user(uid_t uid, const char **ret)
 {
     struct passwd entry, *found = NULL;
     char room[4096];
     const int r = getpwuid_r(uid, &entry, room, sizeof room, &found);
 
+    *ret = NULL;
     for (size_t i = 0; found && i < ARRAY_LEN(service_users); i++)
         if (strcmp(found->pw_name, service_users[i]) == 0)
-            return 1;
+            *ret = service_users[i];
     return -r;
 }
 
@@ -69,10 +72,11 @@ static int add_listeners(struct fleet *f, const char *path, struct json *ports, 
             break;
         if (!serves_peers(f, slice_of(fields[LOCAL], (size_t)(port - fields[LOCAL]))))
             continue;
-        r = is_service_user((uid_t)strtoul(fields[USER], NULL, 10));
-        if (r > 0)
+        const char *user;
+        r = find_service_user((uid_t)strtoul(fields[USER], NULL, 10), &user);
+        if (user)
             json_set_cstr(ports, text_fmt(&f->a, "%lu", strtoul(port + 1, NULL, 16)),
-                          json_null(&f->a));
+                          json_cstr(&f->a, user));
     }
     if (r >= 0 && ferror(file))
         r = -EIO;
@@ -80,7 +84,8 @@ static int add_listeners(struct fleet *f, const char *path, struct json *ports, 
     return r < 0 ? err_set(e, r, "list the ports in %s", path) : 0;
 }
 
-/* The record has true for a port that has been open, and otherwise the time of the last attempt. */
+/* The record has true for a port that has been open, and otherwise the time of the last attempt.
+ * Each port in `due` says whether it has to be open. An empty record accepts all as they are. */
 static int choose_ports(struct fleet *f, const struct json *known, struct json *due, struct err *e)
 {
     struct json *all = json_obj(&f->a);
@@ -92,14 +97,16 @@ static int choose_ports(struct fleet *f, const struct json *known, struct json *
         const char *number = text_copy(&f->a, port->key);
         const int64_t tried_s = json_get_i64(known, number, 0);
         const bool is_recent = tried_s <= fleet_now_s() && tried_s > fleet_now_s() - CLOSED_KEPT_S;
-        const bool was_open = json_get_bool(known, number, false);
-        if (was_open || !is_recent)
-            json_set(due, port->key, json_bool(&f->a, was_open));
+        const bool is_new_listener =
+            known->n && !json_get(known, number) && slice_eq_str(port->text, BALANCER_USER);
+        const bool is_demanded = is_new_listener || json_get_bool(known, number, false);
+        if (is_demanded || !is_recent)
+            json_set(due, port->key, json_bool(&f->a, is_demanded));
     }
     return r;
 }
 
-/* Updates the record. Returns the ports that are no longer open, or "". */
+/* Updates the record. Returns the ports that have to be open and are not, or "". */
 static const char *compare(struct fleet *f, struct json *known, const struct json *due,
                            const struct json *found)
 {
@@ -109,7 +116,7 @@ static const char *compare(struct fleet *f, struct json *known, const struct jso
         const char *number = text_copy(&f->a, port->key);
         if (json_get_bool(found, number, false))
             json_set_cstr(known, number, json_bool(&f->a, true));
-        else if (json_get_bool(known, number, false))
+        else if (json_get_bool(due, number, false))
             lost = text_join(&f->a, lost, ", ", number);
         else
             json_set_cstr(known, number, json_i64(&f->a, fleet_now_s()));
@@ -136,7 +143,7 @@ static enum probe_state ask_for_ports(struct fleet *f, const struct machine *m,
         return r == ERR_UNIMPLEMENTED ? PROBE_NONE : PROBE_UNKNOWN;
     const char *lost = compare(f, known, due, json_get(response, "ports"));
     if (*lost) {
-        err_say(e, ERR_UNAVAILABLE, "%s no longer reaches TCP port %s", m->name, lost);
+        err_say(e, ERR_UNAVAILABLE, "%s cannot reach TCP port %s", m->name, lost);
         return PROBE_FAILED;
     }
     /* A full or read-only disk is reported by itself. */

@@ -150,7 +150,7 @@ static void judge_outage(struct judge *j)
     }
     if (!j->quorum && j->servers_refusing) {
         text = "the servers do not know this machine";
-        advice = "If it was removed, type 'stead leave --local', and join again.";
+        advice = status_advice_if_unknown(j->in->self->role);
     } else if (!j->servers_responding) {
         text = "no server responds to this machine";
         advice = "Type 'stead doctor' here, and 'stead status' on a server.";

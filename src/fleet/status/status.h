@@ -63,6 +63,8 @@ struct probe status_read_probe(struct arena *a, const struct machine_report *rep
 
 /* Says what to do about one of a report's problems, or returns NULL if that takes more checks. */
 const char *status_advice(const char *problem);
+/* Says what to do on a machine of that role which the servers do not know. */
+const char *status_advice_if_unknown(enum role role);
 /* Whether the report is of a server whose member of etcd knows a leader. */
 bool status_knows_leader(const struct report *r);
 /* By how much at least the machine's clock is ahead of ours, or behind it if that is negative. */

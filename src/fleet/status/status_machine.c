@@ -60,7 +60,7 @@ static void judge_silence(struct judge *j, struct json *row, const struct report
                  "--server ADDRESS' on the worker. Otherwise type 'stead doctor' here.";
     } else if (holds_lock(j, r->machine)) {
         text = "does not respond, and holds the reboot lock";
-        advice = "It is probably rebooting.";
+        advice = "It is probably rebooting. If this lasts, type 'stead doctor' there.";
     } else if (j->quorum) {
         advice = "Start it, or type 'stead doctor' there. If it has died: 'stead remove NAME'.";
     }

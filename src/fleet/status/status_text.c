@@ -3,9 +3,12 @@
 
 #include <fnmatch.h>
 
-#define ASK_ACME                 "'stead vctl acme ls' there says why. Mend that, and type 'stead vctl acme retry'."
-#define IF_DELETED               "If its user was deleted, type 'stead repair' on a server."
-#define SEE_DELETED              "See \"Deleted objects\" in docs/guides/troubleshooting.md."
+#define ASK_ACME    "'stead vctl acme ls' there says why. Mend that, and type 'stead vctl acme retry'."
+#define IF_DELETED  "If its user was deleted, type 'stead repair' on a server."
+#define SEE_DELETED "See \"Deleted objects\" in docs/guides/troubleshooting.md."
+#define NEW_CA                                                                                     \
+    "The authority is gone. Type 'stead rotate-ca' on a server, unless you restore a backup to "   \
+    "keep it."
 #define TEXT_MAX                 200 /* bytes of a foreign text: two or three lines of a screen */
 #define RENEWED_IF_DATE_IS_RIGHT "If the date is right, it is renewed once vault is unsealed."
 
@@ -40,6 +43,11 @@ const char *status_advice(const char *problem)
     } table[] = {
         {"* " PROBLEM_NO_LOGIN, "Type 'stead repair' on a server."},
         {"* " PROBLEM_NO_RECORD, SEE_DELETED},
+        {"etcd's voter * has no record*",
+         "If that server still runs, type 'stead repair' on it. " SEE_DELETED},
+        {"issuing a certificate fails: *unable to find PKI issuer*", NEW_CA},
+        {"issuing a certificate fails: *login: status 403*",
+         "Type 'stead unseal' there, which restores the servers' logins."},
         {"*etcd has no key /stead/fleet/settings*", "Type 'stead repair' on a server."},
         {"* reports: the server * is refused*",
          "Remove it from its backend, or add it to the setting vulcand.allowServers."},
@@ -57,6 +65,8 @@ const char *status_advice(const char *problem)
         {"a former address *", "Correct its --dns and restart it, or delete it in Kubernetes."},
         {"flanneld reports: there is no key *", "Type 'stead repair' on a server."},
         {"flanneld reports: *", "'journalctl -u stead-flanneld' there has its log."},
+        {"vulcand reports: the backend * has no working server*",
+         "Start its application, or remove its frontend."},
         {"vulcand reports: ACME *", ASK_ACME},
         {"vulcand reports: * has expired: acme/*", ASK_ACME},
         {"vulcand reports: the listener *",
@@ -95,4 +105,12 @@ const char *status_advice(const char *problem)
         if (fnmatch(table[i].pattern, problem, 0) == 0)
             return table[i].advice;
     return NULL;
+}
+
+const char *status_advice_if_unknown(enum role role)
+{
+    if (role == ROLE_SERVER)
+        return "If only its record was deleted, type 'stead repair' here. If it was removed, type "
+               "'stead leave --local', and join again.";
+    return "If it was removed, type 'stead leave --local', and join again.";
 }

@@ -86,7 +86,28 @@ static bool has_expired(struct fleet *f, const struct json *ticket)
     return r == ERR_LEASE_NOT_FOUND || (r == 0 && lease->ttl < 0);
 }
 
-static int check_semaphore(struct fleet *f, const struct key_entry *entry, struct err *e)
+static bool matches(struct arena *a, const char *pattern, struct slice text)
+{
+    return fnmatch(pattern, text_ascii(a, text, text.n), 0) == 0;
+}
+
+/* A host name or a machine ID would prove nothing, because clones share them. The user has the
+ * machine's key in it. */
+static bool is_ticket_of(struct arena *a, const struct json *ticket, const struct machine *m)
+{
+    return matches(a, text_fmt(a, "*.%s", ownership_name(a, m)), json_get_str(ticket, "user"));
+}
+
+static bool is_ignored(struct arena *a, const struct json *ticket, const struct roster *ignored)
+{
+    roster_each (m, ignored)
+        if (is_ticket_of(a, ticket, m))
+            return true;
+    return false;
+}
+
+static int check_semaphore(struct fleet *f, const struct key_entry *entry,
+                           const struct roster *ignored, struct err *e)
 {
     /* Any machine can write these values, so they must not fill the task's arena. */
     __attribute__((cleanup(arena_deinit))) struct arena a;
@@ -101,44 +122,37 @@ static int check_semaphore(struct fleet *f, const struct key_entry *entry, struc
     json_each (holder, json_get(semaphore, "holders")) {
         const struct json *ticket = json_get_slice(json_get(semaphore, "tickets"), holder->text);
         const struct slice host = json_get_str(ticket, "host");
-        if (!has_expired(f, ticket))
+        if (!is_ignored(&a, ticket, ignored) && !has_expired(f, ticket))
             return err_say(
                 e, ERR_UNAVAILABLE,
-                "%s holds the reboot lock; if that machine is gone, release the lock "
+                "%s holds the reboot lock; if that machine is gone, give --skip, or release the "
+                "lock "
                 "with 'stead locksmithctl unlock ID' ('stead locksmithctl status' shows the ID)",
                 text_ascii(&a, host.n ? host : holder->text, SHOWN_MAX));
     }
     return 0;
 }
 
-int locks_check_no_reboot(struct fleet *f, struct err *e)
+int locks_check_no_reboot(struct fleet *f, const struct roster *ignored, struct err *e)
 {
     __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
     struct kv *kv = NULL;
     int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(LOCK_PREFIX), &keys, e);
 
     for (const struct key_entry *entry = keys.first; r == 0 && entry; entry = entry->next)
-        r = check_semaphore(f, entry, e);
+        r = check_semaphore(f, entry, ignored, e);
     return r;
 }
 
-static bool matches(struct arena *a, const char *pattern, struct slice text)
-{
-    return fnmatch(pattern, text_ascii(a, text, text.n), 0) == 0;
-}
-
-/* Returns whether m had a ticket. A host name or a machine ID would prove nothing, because clones
- * share them. The user has the machine's key in it. */
+/* Returns whether m had a ticket. */
 static bool drop_tickets(struct arena *a, struct json *semaphore, const struct machine *m)
 {
-    const char *users = text_fmt(a, "*.%s", ownership_name(a, m));
     struct json *tickets = json_get(semaphore, "tickets"), *staying = json_arr(a);
     const int64_t before = json_get_i64(semaphore, "semaphore", 0);
     int64_t available = before;
 
     json_each (holder, json_get(semaphore, "holders")) {
-        const struct slice user = json_get_str(json_get_slice(tickets, holder->text), "user");
-        if (available < INT64_MAX && matches(a, users, user))
+        if (available < INT64_MAX && is_ticket_of(a, json_get_slice(tickets, holder->text), m))
             available += json_remove(tickets, holder->text);
         else
             json_add(staying, json_clone(a, holder));

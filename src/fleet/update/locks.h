@@ -17,8 +17,9 @@ int locks_take_rollout(struct fleet *f, const char *holder, int64_t ttl_s, struc
 int locks_release_rollout(struct fleet *f, const char *holder, struct err *e);
 /* Returns 0, or ERR_IN_USE if the rollout lock is held. A worker may call it too. */
 int locks_check_no_rollout(struct fleet *f, struct err *e);
-/* Returns 0, ERR_UNAVAILABLE if a machine holds the reboot lock of any group, or ERR_MALFORMED. */
-int locks_check_no_reboot(struct fleet *f, struct err *e);
+/* Returns 0, ERR_UNAVAILABLE if a machine that is not ignored holds the reboot lock of any group,
+ * or ERR_MALFORMED. */
+int locks_check_no_reboot(struct fleet *f, const struct roster *ignored, struct err *e);
 /* Releases the rollout lock of a machine that is being removed, and each reboot lock whose ticket
  * names a user of that machine. Returns 0, ERR_UNAVAILABLE if a lock has changed meanwhile, or
  * ERR_NOT_FOUND if another machine has taken the name. */

@@ -157,14 +157,38 @@ void rolling_unlock(struct fleet *f, struct rolling *ro)
     ro->locked = false;
 }
 
-static int check_no_reboot(struct fleet *f, void *said, struct err *e)
-{
-    const int r = locks_check_no_reboot(f, e);
+struct reboot_wait {
+    struct roster ignored;
+    bool is_said;
+};
 
-    if (fleet_is_transient(r) && !*(bool *)said)
+static int check_no_reboot(struct fleet *f, void *reboot_wait, struct err *e)
+{
+    struct reboot_wait *wait = reboot_wait;
+    const int r = locks_check_no_reboot(f, &wait->ignored, e);
+
+    if (fleet_is_transient(r) && !wait->is_said)
         fprintf(stderr, "    waiting: %s\n", e->msg);
-    *(bool *)said = true;
+    wait->is_said = true;
     return r;
+}
+
+/* A machine that has not come back from its reboot must not block the setting that stops the
+ * others'. But a server that holds the lock may be about to go down, which etcd and vault mind. */
+static int wait_for_reboots(struct fleet *f, const struct rolling *ro, struct err *e)
+{
+    struct reboot_wait wait = {.ignored.machines =
+                                   arena_alloc(&f->a, f->roster.n * sizeof(struct machine))};
+
+    assert(wait.ignored.machines);
+    roster_each (m, &f->roster) {
+        bool is_skipped = false;
+        for (char *const *name = ro->skip; name && *name; name++)
+            is_skipped |= strcmp(*name, m->name) == 0;
+        if (is_skipped && (m->role == ROLE_WORKER || ro->view.spares_stores))
+            wait.ignored.machines[wait.ignored.n++] = *m;
+    }
+    return fleet_retry(f, ro->timeout_s, check_no_reboot, &wait, e);
 }
 
 int rolling_check_window(struct fleet *f, struct rolling *ro, struct err *e)
@@ -216,7 +240,7 @@ static int perform(const struct fleet *parent, struct rolling *ro, enum turn_act
     if (action == TURN_LOCK)
         return rolling_lock(&f, ro, e);
     if (action == TURN_CHECK_REBOOTS)
-        return fleet_retry(&f, ro->timeout_s, check_no_reboot, &(bool){false}, e);
+        return wait_for_reboots(&f, ro, e);
     if (action == TURN_CHECK_HEALTH)
         return fleet_retry(&f, MIN(ro->timeout_s, ELECTION_WAIT_S), rolling_check_health, ro, e);
     size_t planned = roster_count_servers(&parent->roster);
