@@ -204,10 +204,19 @@ def test_repair_puts_a_deleted_key_back_as_status_advises(fleet, key):
     _, a, _ = fleet
     before = json.loads(a.sh(f"stead etcdctl get --print-value-only {key}"))
     a.sh(f"stead etcdctl del {key}")
-    assert "Type 'stead repair' on a server." in a.until(f"stead status | grep -A 2 'no key {key}'")
+    assert "Type 'stead repair' on a server" in a.until(f"stead status | grep -A 2 'no key {key}'")
     assert "again, from this server's copy" in a.sh("stead repair")
     assert json.loads(a.sh(f"stead etcdctl get --print-value-only {key}")) == before
     a.until("stead status")
+
+
+@pytest.mark.parametrize("prefix", ["/stead/fleet/machines/", "/stead/fleet/"])
+def test_repair_puts_all_records_back_if_all_were_deleted(fleet, prefix):
+    _, a, _ = fleet
+    a.sh(f"stead etcdctl del --prefix {prefix}")
+    a.until("stead status | grep 'stead repair'")
+    assert "the record of w again" in a.sh("stead repair")
+    assert "1 server and 1 worker" in a.until("stead status")
 
 
 def test_a_refused_secret_a_closed_balancer_and_a_missing_pod_are_not_healthy(fleet):
@@ -257,6 +266,14 @@ def test_a_pod_that_the_balancer_cannot_reach_degrades_the_fleet_and_holds_its_m
     finally:
         w.sh("nft delete table inet t")
     w.sh("stead ready")
+
+
+def test_a_route_without_a_pod_degrades_the_fleet_while_requests_miss_it(fleet):
+    _, a, w = fleet
+    w.sh("systemctl stop web")
+    a.until("curl -s -H 'Host: web' 127.0.0.1:8181; stead status | grep 'the backend web has no working server'")
+    w.sh("systemctl start web")
+    a.until("stead status")
 
 
 def test_an_application_that_was_stopped_is_no_problem_but_one_that_has_failed_is(fleet):

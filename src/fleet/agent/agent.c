@@ -25,6 +25,7 @@
 #include "fleet/network/listeners.h"
 #include "fleet/pki/cert.h"
 #include "fleet/status/apps.h"
+#include "fleet/status/baseline.h"
 #include "fleet/status/usage_file.h"
 #include "fleet/trust/recovery_key.h"
 #include "io/tls.h"
@@ -165,6 +166,7 @@ static enum pool_next run_round(struct pool_job *work)
             recovery_key_deposit_if_due(&f);
         config_measure_all_if_due(&f);
         apps_remember_if_due(&f);
+        baseline_remove_if_due(&f);
         /* Only the plots depend on it, and whoever asks for them gets the failure. */
         (void)usage_store_if_due(&f, &(struct err){0});
     }

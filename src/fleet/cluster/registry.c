@@ -176,30 +176,57 @@ int registry_put_machine(struct fleet *f, struct machine *m, struct err *e)
     return put(f, machine_key(f, m->name), machine_json(&f->a, m), 0, &m->revision, e);
 }
 
-/* An etcd that has lost all its data has no machines either, and is not taken for the fleet's. */
+static int restore_record(struct fleet *f, const struct key_tree *keys, struct machine m,
+                          struct err *e)
+{
+    if (m.removing || key_tree_get(keys, machine_key(f, m.name)))
+        return 0;
+    m.revision = 0;
+    const int r = registry_put_machine(f, &m, e);
+    if (r == 0)
+        printf("etcd has the record of %s again.\n", m.name);
+    return r;
+}
+
+/* While etcd has no server's record, no copy of the roster is replaced, so the copy is whole. The
+ * first server's record ends that, so the workers come before it. */
+static int restore_records(struct fleet *f, const struct key_tree *keys, struct err *e)
+{
+    static const enum role order[] = {ROLE_WORKER, ROLE_SERVER};
+    const struct machine *listed = roster_find_key(&f->roster, f->self.key);
+    bool has_server = false;
+    int r = 0;
+
+    roster_each_server (m, &f->roster)
+        has_server |= key_tree_get(keys, machine_key(f, m->name)) != NULL;
+    for (size_t i = 0; !has_server && i < ARRAY_LEN(order); i++)
+        roster_each (m, &f->roster)
+            if (r == 0 && m->role == order[i])
+                r = restore_record(f, keys, *m, e);
+    /* A record without its TPM would let another machine claim that. */
+    if (!has_server || (!listed && f->roster.settings.trust.required))
+        return r;
+    return restore_record(f, keys, listed ? *listed : f->self, e);
+}
+
+/* An etcd that has lost all its data is a second cluster, to which etcd_connect does not go. */
 int registry_restore(struct fleet *f, struct err *e)
 {
     __attribute__((cleanup(key_tree_deinit))) struct key_tree keys = {0};
     struct settings settings = f->roster.settings;
-    const struct machine *listed = roster_find_key(&f->roster, f->self.key);
-    struct machine own = listed ? *listed : f->self;
     struct kv *kv = NULL;
     int r = etcd_connect(f, &kv, e) ?: kv_list(kv, SLICE_LIT(REGISTRY_PREFIX), &keys, e);
+    const struct key_entry *stored = key_tree_get(&keys, SLICE_LIT(SETTINGS_KEY));
 
-    settings.revision = own.revision = 0;
-    if (r == 0 && keys.n && !key_tree_get(&keys, SLICE_LIT(SETTINGS_KEY))) {
-        r = registry_put_settings(f, &settings, e);
-        if (r == 0)
-            puts("etcd has the fleet's settings again, from this server's copy.");
-    }
-    /* A record without its TPM would let another machine claim that. */
-    const bool is_whole = listed || !settings.trust.required;
-    if (r == 0 && keys.n && is_whole && !own.removing &&
-        !key_tree_get(&keys, machine_key(f, own.name))) {
-        r = registry_get_settings(f, &settings, e) ?: registry_put_machine(f, &own, e);
-        if (r == 0)
-            printf("etcd has the record of %s again.\n", own.name);
-    }
+    if (r == 0 && stored)
+        r = read_settings(f, stored, &settings, e);
+    r = r ?: restore_records(f, &keys, e);
+    if (r < 0 || stored)
+        return r;
+    settings.revision = 0;
+    r = registry_put_settings(f, &settings, e);
+    if (r == 0)
+        puts("etcd has the fleet's settings again, from this server's copy.");
     return r;
 }
 

@@ -32,7 +32,8 @@ int registry_check_member(struct fleet *f, const struct machine *m, struct err *
 int registry_put_settings(struct fleet *f, struct settings *s, struct err *e);
 int registry_put_machine(struct fleet *f, struct machine *m, struct err *e);
 /* Writes the settings and this server's record from its copies, where etcd lacks them, and prints
- * that. A server that was removed has no user with which it could do so. */
+ * that. If all servers' records are gone, it writes every machine's. A server that was removed has
+ * no user with which it could do so. */
 int registry_restore(struct fleet *f, struct err *e);
 /* Writes m only if the machine `other` too is still as it was read. */
 int registry_put_machine_if(struct fleet *f, struct machine *m, const struct machine *other,

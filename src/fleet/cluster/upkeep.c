@@ -117,11 +117,20 @@ int upkeep_etcd_if_due(struct fleet *f, struct err *e)
     return last_failure(&schedule, e);
 }
 
+/* One key that is lost for good must not keep the others from coming back. */
 int upkeep_vault(struct fleet *f, struct err *e)
 {
-    const int r = access_restore_vault(f, e) ?: canary_store_secret(f, e);
+    static int (*const copies[])(struct fleet *f, struct err *e) = {
+        vulcand_restore_key, config_restore_secrets, kubernetes_restore_keys};
+    int r = access_restore_vault(f, e) ?: canary_store_secret(f, e);
 
-    return r ?: vulcand_restore_key(f, e) ?: config_restore_secrets(f, e) ?: kubernetes_restore_keys(f, e);
+    for (size_t i = 0; (r == 0 || r == ERR_NOT_FOUND) && i < ARRAY_LEN(copies); i++) {
+        struct err why = {0};
+        const int result = copies[i](f, &why);
+        if (result < 0)
+            r = err_say(e, result, "%s", why.msg);
+    }
+    return r;
 }
 
 void upkeep_hurry(struct fleet *f)
@@ -265,7 +274,5 @@ int upkeep_restore_pod_network(struct fleet *f, struct err *e)
     if (!settings_have_service(&f->roster.settings, "flannel") || !w.value.n)
         return 0;
     const int r = etcd_connect(f, &kv, e) ?: kv_put(kv, &w, NULL, e);
-    if (r == 0)
-        puts("etcd has flannel's configuration again, from this server's copy.");
-    return MIN(r, 0);
+    return r < 0 ? r : r == 0;
 }

@@ -24,7 +24,8 @@ int upkeep_vault(struct fleet *f, struct err *e);
  * makes missing roles. A login is made only for a machine whose agent responds. */
 int upkeep_restore_users(struct fleet *f, struct err *e);
 int upkeep_restore_logins(struct fleet *f, struct err *e);
-/* Gives etcd the configuration that this server's flanneld has last used, unless it has one. */
+/* Gives etcd the configuration that this server's flanneld has last used, unless it has one.
+ * Returns 1 if it has done so. */
 int upkeep_restore_pod_network(struct fleet *f, struct err *e);
 /* Returns ERR_USER_NOT_FOUND for the first machine that the last would give a login, or that has
  * rights but no record. */

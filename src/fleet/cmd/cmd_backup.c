@@ -221,6 +221,19 @@ static void choose_name(struct fleet *f, struct backup *b)
     }
 }
 
+/* A backup that lacks something is better than none, so nothing here fails it. */
+static void restore_copies(struct fleet *f, struct backup *b)
+{
+    struct err e = {0};
+
+    vulcand_prepare_backup(f);
+    (void)upkeep_restore_pod_network(f, &e);
+    const int r = upkeep_vault(f, &e);
+    b->has_copies = r == 0;
+    if (r == ERR_NOT_FOUND)
+        fprintf(stderr, "Warning: the backup lacks what vault has lost: %s\n", e.msg);
+}
+
 static int attempt(struct fleet *f, void *backup, struct err *e)
 {
     struct backup *b = backup;
@@ -231,10 +244,8 @@ static int attempt(struct fleet *f, void *backup, struct err *e)
         return r;
     if (mkdir(b->scratch, 0700) < 0)
         return err_set(e, -errno, "make %s", b->scratch);
-    if (!b->options->without_quorum) {
-        vulcand_prepare_backup(f);
-        b->has_copies = upkeep_vault(f, &(struct err){0}) == 0;
-    }
+    if (!b->options->without_quorum)
+        restore_copies(f, b);
     choose_name(f, b);
     r = check_journal(f, b, e) ?: save_snapshots(f, b, e) ?: pack(f, b, e);
     (void)file_remove_all(AT_FDCWD, b->scratch);

@@ -45,7 +45,14 @@ static void restore_rights(struct fleet *f)
     int r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
 
     r = r ?: upkeep_restore_users(f, &e) ?: upkeep_restore_pod_network(f, &e);
-    r = r ?: upkeep_vault(f, &e) ?: upkeep_restore_logins(f, &e);
+    if (r > 0)
+        puts("etcd has flannel's configuration again, from this server's copy.");
+    r = MIN(r, 0) ?: upkeep_vault(f, &e);
+    if (r == ERR_NOT_FOUND)
+        fprintf(stderr, "Warning: vault lacks something of which this server has no copy: %s\n",
+                e.msg);
+    if (r == 0 || r == ERR_NOT_FOUND)
+        r = upkeep_restore_logins(f, &e);
     if (r == ERR_INTERNAL)
         (void)fputs("Warning: vault refuses this server's login. Type 'stead unseal'.\n", stderr);
     else if (r < 0)

@@ -3,7 +3,9 @@
 #include "fleet/machine/service.h"
 #include "fleet/status/regression.h"
 
-#define TO_ACCEPT "To accept that, type 'stead ready --accept'."
+/* An upgrade of the packages, which has restarted the agent, is over by then. */
+#define CHECK_PERIOD_S 3600
+#define TO_ACCEPT      "To accept that, type 'stead ready --accept'."
 
 int baseline_record(struct fleet *f, struct err *e)
 {
@@ -43,4 +45,15 @@ int baseline_check(struct fleet *f, struct err *e)
     /* The daemon for updates may not write there. The next `stead ready` then removes the file. */
     (void)fleet_remove_file(BASELINE_FILE, &(struct err){0});
     return 0;
+}
+
+void baseline_remove_if_due(struct fleet *f)
+{
+    static int64_t due_s;
+
+    if (due_s && fleet_uptime_s() < due_s)
+        return;
+    if (due_s && f->stage == STAGE_MEMBER)
+        (void)baseline_check(f, &(struct err){0});
+    due_s = fleet_uptime_s() + CHECK_PERIOD_S;
 }

@@ -17,5 +17,8 @@ int baseline_record(struct fleet *f, struct err *e);
 /* Returns 0 if no baseline counts, or if this machine is as well as it was then. Otherwise it
  * returns ERR_UNAVAILABLE, or the failure to read the file. */
 int baseline_check(struct fleet *f, struct err *e);
+/* Does baseline_check once an hour, for the agent's rounds. Nobody may ask after an upgrade, and a
+ * much later fault must not be blamed on that. */
+void baseline_remove_if_due(struct fleet *f);
 
 #endif

@@ -193,7 +193,7 @@ struct json *facts_report(struct arena *a, const struct facts *facts)
             json_set_cstr(report, "backup", json_clone(a, facts->backup));
     }
     add_problem(a, report, facts->client_failure);
-    set_text(a, report, "warning", facts->warning);
+    set_text(a, report, "warning", facts->warning ?: facts->unserved);
     if (facts->vault.warning)
         set_text(a, report, "vault_warning", facts->vault.warning);
     add_disks(a, facts, report);

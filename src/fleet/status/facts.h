@@ -115,6 +115,7 @@ struct facts {
     /* These degrade the fleet. Another machine may be their cause, so they hold up a restart only
      * if they began with one (regression.h). */
     const char *warning;
+    const char *unserved; /* It is about an empty backend, and gives way to any other warning. */
     struct probe probes[PROBE_KINDS];
 };
 

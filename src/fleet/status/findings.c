@@ -31,8 +31,9 @@ static const struct {
                         "If the pod is gone, remove its entry with 'stead vctl server rm'."},
     [PROBE_FORWARDING] = {"a pod's look-up of an outside name", "Check skydns's name servers."},
     [PROBE_PORTS] = {"another machine's connection to a port",
-                     "Check both firewalls: a new listener needs 'stead firewall --apply' again. "
-                     "If the port is closed on purpose, type 'stead ready --accept' there."},
+                     "Check both firewalls: a new listener needs a rule, which 'stead firewall' "
+                     "makes with your earlier options. If the port is closed on purpose, type "
+                     "'stead ready --accept' there."},
 };
 
 static void add(struct arena *a, struct json *list, bool unknown, const char *text,

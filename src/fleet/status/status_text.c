@@ -9,6 +9,8 @@
 #define NEW_CA                                                                                     \
     "The authority is gone. Type 'stead rotate-ca' on a server, unless you restore a backup to "   \
     "keep it."
+#define FROM_COPY                                                                                  \
+    "Type 'stead repair' on a server that was running at the deletion. Another has an old copy."
 #define TEXT_MAX                 200 /* bytes of a foreign text: two or three lines of a screen */
 #define RENEWED_IF_DATE_IS_RIGHT "If the date is right, it is renewed once vault is unsealed."
 
@@ -48,7 +50,8 @@ const char *status_advice(const char *problem)
         {"issuing a certificate fails: *unable to find PKI issuer*", NEW_CA},
         {"issuing a certificate fails: *login: status 403*",
          "Type 'stead unseal' there, which restores the servers' logins."},
-        {"*etcd has no key /stead/fleet/settings*", "Type 'stead repair' on a server."},
+        {"*etcd has no key /stead/fleet/settings*", FROM_COPY},
+        {"*etcd has no server below *", FROM_COPY},
         {"* reports: the server * is refused*",
          "Remove it from its backend, or add it to the setting vulcand.allowServers."},
         {"its firewall was opened without *", "Type 'stead firewall --apply' there."},

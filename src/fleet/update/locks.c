@@ -125,9 +125,8 @@ static int check_semaphore(struct fleet *f, const struct key_entry *entry,
         if (!is_ignored(&a, ticket, ignored) && !has_expired(f, ticket))
             return err_say(
                 e, ERR_UNAVAILABLE,
-                "%s holds the reboot lock; if that machine is gone, give --skip, or release the "
-                "lock "
-                "with 'stead locksmithctl unlock ID' ('stead locksmithctl status' shows the ID)",
+                "%s holds the reboot lock; if that machine is gone, release the lock with 'stead "
+                "locksmithctl unlock ID' ('stead locksmithctl status' shows the ID)",
                 text_ascii(&a, host.n ? host : holder->text, SHOWN_MAX));
     }
     return 0;

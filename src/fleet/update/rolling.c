@@ -188,7 +188,10 @@ static int wait_for_reboots(struct fleet *f, const struct rolling *ro, struct er
         if (is_skipped && (m->role == ROLE_WORKER || ro->view.spares_stores))
             wait.ignored.machines[wait.ignored.n++] = *m;
     }
-    return fleet_retry(f, ro->timeout_s, check_no_reboot, &wait, e);
+    const int r = fleet_retry(f, ro->timeout_s, check_no_reboot, &wait, e);
+    if (r == ERR_UNAVAILABLE && ro->view.spares_stores)
+        return err_say(e, r, "%s. With --skip, the lock can stay", e->msg);
+    return r;
 }
 
 int rolling_check_window(struct fleet *f, struct rolling *ro, struct err *e)
