@@ -86,8 +86,7 @@ static enum pool_next run(struct pool_job *work)
         job->ciphertext = json_get_str(job->response, "ciphertext");
         job->key_id = json_get_str(key, "id");
         /* Without the file, only a start beside a sealed vault is affected. */
-        (void)fleet_write_file(f, KMS_KEY_FILE, text_copy(&f->a, json_text(&f->a, key)), 0600, NULL,
-                               NULL);
+        (void)fleet_write_record(f, KMS_KEY_FILE, key, NULL);
     }
     return POOL_DONE;
 }

@@ -27,8 +27,8 @@ int upkeep_restore_logins(struct fleet *f, struct err *e);
 /* Gives etcd the configuration that this server's flanneld has last used, unless it has one.
  * Returns 1 if it has done so. */
 int upkeep_restore_pod_network(struct fleet *f, struct err *e);
-/* Returns ERR_USER_NOT_FOUND for the first machine that the last would give a login, or that has
- * rights but no record. */
+/* Returns ERR_USER_NOT_FOUND for the first machine that has no login in vault, or that has rights
+ * but no record. */
 int upkeep_check_logins(struct fleet *f, struct err *e);
 
 /* A machine's agent responds to this path with the "certificate" of its MACHINE_FILE. */

@@ -386,8 +386,7 @@ static int finish(struct fleet *f, const struct backup *b, struct err *e)
 
     if (has_cas == ERR_DATA_DAMAGED)
         return set_aside(f, path, b, &why, e);
-    /* A backup to another directory must not take the protection from those that the timer keeps.
-     */
+    /* The checked file is never pruned. A backup to another directory must not replace it. */
     const char *earlier = text_member(&f->a, last, "checked_file");
     const bool is_checked = has_cas == 0 && b->has_copies;
     const char *checked =

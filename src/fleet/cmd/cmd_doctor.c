@@ -127,7 +127,7 @@ static bool check_membership(struct doctor *d)
     return true;
 }
 
-/* It is not present unless this machine is a member. */
+/* Returns an empty report unless this machine is a member. */
 static const struct machine_report *own_report(const struct doctor *d)
 {
     for (size_t i = 0; d->f->stage == STAGE_MEMBER && i < d->n_reports; i++)
@@ -171,7 +171,7 @@ static bool check_apps(struct doctor *d)
     return report->apps_failing && report_check(report, &(struct err){0}) == 0;
 }
 
-/* For these, the earlier checks have said the same together with its cause. */
+/* Whether doctor has printed this problem already, perhaps in other words and with its cause. */
 static bool is_said(const struct doctor *d, const char *text)
 {
     static const char *const detailed[] = {"stead-* is *", "its clock is *",

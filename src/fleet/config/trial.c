@@ -66,7 +66,7 @@ static int save(struct fleet *f, struct trial *t, const char *state, struct err 
     struct json *obj = text_object(&f->a, "state", state, "service", t->service->name, "old",
                                    t->old_lines, "new", t->new_lines, NULL);
     json_set_cstr(obj, "timeout_s", json_i64(&f->a, t->timeout_s));
-    return fleet_write_file(f, TRIAL_FILE, text_copy(&f->a, json_text(&f->a, obj)), 0600, NULL, e);
+    return fleet_write_record(f, TRIAL_FILE, obj, e);
 }
 
 /* A quota that is too small raises an alarm on all members, which the old setting would not end. */

@@ -102,7 +102,7 @@ static int initialize(struct fleet *f, const struct founding *how, struct err *e
     int r = vault_call_anonymous(f, "PUT", "sys/init", body, &keys, e);
     if (r == 0) {
         json_set_cstr(keys, "threshold", json_i64(&f->a, how->threshold));
-        r = fleet_write_file(f, KEYS_FILE, text_copy(&f->a, json_text(&f->a, keys)), 0600, NULL, e);
+        r = fleet_write_record(f, KEYS_FILE, keys, e);
         if (r < 0)
             (void)print_keys(keys, &(struct err){0});
     }

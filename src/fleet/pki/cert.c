@@ -191,18 +191,15 @@ static int begin_pause(struct fleet *f, const char *reason, struct err *e)
     struct json *pause = text_object(&f->a, "reason", reason, NULL);
 
     json_set_cstr(pause, "until_s", json_i64(&f->a, fleet_uptime_s() + PAUSE_S));
-    (void)fleet_write_file(f, PAUSE_FILE, text_copy(&f->a, json_text(&f->a, pause)), 0600, NULL, e);
+    (void)fleet_write_record(f, PAUSE_FILE, pause, e);
     return err_say(e, ERR_UNAVAILABLE, "%s", reason);
 }
 
 static int check_no_pause(struct fleet *f, struct err *e)
 {
-    struct json *pause = NULL;
-    const char *text;
+    const struct json *pause = fleet_read_record(f, PAUSE_FILE);
 
-    if (fleet_read_file(f, PAUSE_FILE, &text, NULL) < 0 ||
-        json_parse_object(&f->a, slice_str(text), &pause, NULL) < 0 ||
-        json_get_i64(pause, "until_s", 0) <= fleet_uptime_s())
+    if (json_get_i64(pause, "until_s", 0) <= fleet_uptime_s())
         return 0;
     return err_say(e, ERR_UNAVAILABLE, "%s", text_member(&f->a, pause, "reason"));
 }

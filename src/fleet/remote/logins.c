@@ -55,8 +55,7 @@ int logins_refresh(struct fleet *f, struct json **ret, struct err *e)
     }
     if (ret)
         *ret = all;
-    const int saved =
-        fleet_write_file(f, LOGINS_FILE, text_copy(&f->a, json_text(&f->a, all)), 0600, NULL, e);
+    const int saved = fleet_write_record(f, LOGINS_FILE, all, e);
     /* A full disk must not keep a revoked login alive. */
     if (saved < 0)
         (void)fleet_remove_file(LOGINS_FILE, NULL);

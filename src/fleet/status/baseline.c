@@ -3,7 +3,7 @@
 #include "fleet/machine/service.h"
 #include "fleet/status/regression.h"
 
-/* An upgrade of the packages, which has restarted the agent, is over by then. */
+/* An upgrade of the packages restarts the agent, and is over within this time. */
 #define CHECK_PERIOD_S 3600
 #define TO_ACCEPT      "To accept that, type 'stead ready --accept'."
 

@@ -151,7 +151,5 @@ int usage_store_if_due(struct fleet *f, struct err *e)
 
     if (stat(USAGE_FILE, &st) == 0 && llabs(fleet_now_s() - st.st_mtime) < USAGE_INTERVAL_S)
         return 0;
-    return usage_measure(f, true, &record, e)
-               ?: fleet_write_file(f, USAGE_FILE, text_copy(&f->a, json_text(&f->a, record)), 0600,
-                                   NULL, e);
+    return usage_measure(f, true, &record, e) ?: fleet_write_record(f, USAGE_FILE, record, e);
 }

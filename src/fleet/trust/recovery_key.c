@@ -156,8 +156,7 @@ void recovery_key_deposit_if_due(struct fleet *f)
         state, "next_s",
         json_i64(&f->a, now_s + (json_get_bool(state, "deposited", false) ? RECHECK_S : RETRY_S)));
     /* Without the file, the key is reported as not deposited. */
-    (void)fleet_write_file(f, DEPOSIT_FILE, text_copy(&f->a, json_text(&f->a, state)), 0600, NULL,
-                           NULL);
+    (void)fleet_write_record(f, DEPOSIT_FILE, state, NULL);
 }
 
 void recovery_key_report(struct fleet *f, struct json *report)

@@ -12,8 +12,8 @@ static struct {
     uint64_t time_ns; /* It is 0 before the first. */
 } last;
 
-/* A tenant of Kubernetes must not be able to degrade a fleet. A thread does not wait for another
- * that records the same news. */
+/* A tenant of Kubernetes must not be able to degrade a fleet. If another thread has the mutex,
+ * this request goes unrecorded, so that no request waits. */
 void unserved_record(const char *backend_id, uint64_t now_ns)
 {
     if (model_id_is_kube(slice_str(backend_id)) || pthread_mutex_trylock(&mutex) != 0)
