@@ -316,14 +316,37 @@ bool fleet_is_transient(int code)
            (err_grpc(code) == GRPC_UNAVAILABLE && code != ERR_IN_USE);
 }
 
+/* Returns how often the process was continued after a stop, since the first call. A blocked SIGCONT
+ * still continues it, and unlike a handler it interrupts no system call. */
+static unsigned count_resumptions(void)
+{
+    static _Atomic unsigned n;
+    sigset_t resume;
+
+    sigemptyset(&resume);
+    sigaddset(&resume, SIGCONT);
+    pthread_sigmask(SIG_BLOCK, &resume, NULL);
+    if (sigtimedwait(&resume, NULL, &(struct timespec){0}) == SIGCONT)
+        n++;
+    return n;
+}
+
 int fleet_retry(struct fleet *f, unsigned timeout_s,
                 int (*attempt)(struct fleet *f, void *ctx, struct err *e), void *ctx, struct err *e)
 {
-    const uint64_t deadline_ns = clock_mono_ns(&clock_system) + timeout_s * NS_PER_S;
+    uint64_t deadline_ns = clock_mono_ns(&clock_system) + timeout_s * NS_PER_S;
+    unsigned seen = count_resumptions();
 
     for (;;) {
         const int r = attempt(f, ctx, e);
-        if (r >= 0 || !fleet_is_transient(r) || clock_mono_ns(&clock_system) >= deadline_ns)
+        if (r >= 0 || !fleet_is_transient(r))
+            return r;
+        /* Requests time out while Ctrl-Z has stopped the command, which is no fault of a server. */
+        const unsigned resumptions = count_resumptions();
+        if (resumptions != seen)
+            deadline_ns = clock_mono_ns(&clock_system) + timeout_s * NS_PER_S;
+        seen = resumptions;
+        if (clock_mono_ns(&clock_system) >= deadline_ns)
             return r;
         poll(NULL, 0, RETRY_MS);
     }

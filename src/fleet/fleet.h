@@ -94,7 +94,8 @@ int64_t fleet_uptime_s(void);
 const char *fleet_random_hex(struct fleet *f, size_t n);
 
 /* Calls attempt until it returns 0 or more, and returns that. After timeout_s seconds, or after a
- * failure that waiting cannot mend, it returns the last failure. */
+ * failure that waiting cannot mend, it returns the last failure. The time begins again after
+ * Ctrl-Z. The thread is left with SIGCONT blocked. */
 int fleet_retry(struct fleet *f, unsigned timeout_s,
                 int (*attempt)(struct fleet *f, void *ctx, struct err *e), void *ctx,
                 struct err *e);

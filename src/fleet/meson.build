@@ -273,6 +273,7 @@ foreach name, dir : {
   'regression': 'status',
   'remote': 'remote',
   'report': 'status',
+  'retry': '.',
   'rollout': 'update',
   'roster': 'core',
   'rotation': 'core',

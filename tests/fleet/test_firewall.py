@@ -70,6 +70,13 @@ def test_a_second_run_follows_the_listeners_and_strangers_reach_only_those_and_s
     assert "fd00:1::" not in "".join(rules) and rules[0].count("jump stead-") == 3
 
 
+def test_a_run_that_drops_the_listeners_of_the_last_one_says_so(world):
+    (nftables, *_), _ = world
+    assert "last run" not in nftables.sh("stead firewall --apply --listeners 80,443 2>&1")
+    assert "the last run had --listeners 80,443" in nftables.sh("stead firewall --apply 2>&1")
+    assert "last run" not in nftables.sh("stead firewall 2>&1")
+
+
 def test_the_advice_makes_the_rules_of_nftables_last(world):
     (nftables, other, _), _ = world
     advice = nftables.run("stead", "firewall").stderr.splitlines()[-1]

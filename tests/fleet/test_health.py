@@ -205,7 +205,7 @@ def test_repair_puts_a_deleted_key_back_as_status_advises(fleet, key):
     before = json.loads(a.sh(f"stead etcdctl get --print-value-only {key}"))
     a.sh(f"stead etcdctl del {key}")
     assert "Type 'stead repair' on a server" in a.until(f"stead status | grep -A 2 'no key {key}'")
-    assert "again, from this server's copy" in a.sh("stead repair")
+    assert "again, from " in a.sh("stead repair")
     assert json.loads(a.sh(f"stead etcdctl get --print-value-only {key}")) == before
     a.until("stead status")
 

@@ -112,6 +112,19 @@ def test_a_deleted_record_is_noticed_and_a_server_has_a_copy_of_its_own(site: Si
     wait_working(site)
 
 
+def test_a_server_that_was_off_puts_back_the_newest_settings_and_not_its_own(site: Site) -> None:
+    a, c = site.a, site.c
+    c.sh("systemctl stop stead-fleet")
+    a.sh("stead config set backup-s3-region eu-west-1")
+    site.b.until("grep backup-s3-region /var/lib/stead-fleet/roster.json")
+    a.sh("stead etcdctl del /stead/fleet/settings")
+    c.sh("! grep backup-s3-region /var/lib/stead-fleet/roster.json")
+    assert "etcd has the fleet's settings again" in c.sh("stead repair")
+    assert "backup-s3-region" in a.sh("stead etcdctl get /stead/fleet/settings")
+    a.sh("stead config unset backup-s3-region")
+    wait_working(site)
+
+
 def test_the_keys_restore_the_logins_and_their_own_copy(site: Site) -> None:
     a = site.a
     site.fleet.vault(a, "auth disable stead")

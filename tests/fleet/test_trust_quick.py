@@ -24,6 +24,10 @@ def test_a_worker_joins_by_a_quote_and_is_renewed_only_while_it_fits():
         a.until("stead trust machines | grep '^w .*Z  one$'")
         w.sh(f"test -e {CLIENT}")
 
+        for command in "stead backup", "stead repair":
+            a.sh(f"stead etcdctl del /stead/trust/policy; {command}")
+            assert a.sh("stead etcdctl get --print-value-only /stead/trust/policy") == a.sh("cat policy")
+
         w.tpm.measure(4, b"another kernel")
         w.sh(RENEW)
         wait_problem(w, "PCR 4 is")

@@ -107,6 +107,9 @@ static int fetch_roster(struct fleet *f, struct err *e)
         return r;
     if (strcmp(roster.settings.id, f->roster.settings.id) != 0)
         return err_say(e, ERR_CONFIG, "a server has sent the roster of another fleet");
+    /* That server may have been off for long. If etcd has lost the roster, only copies are left. */
+    if (roster.revision && roster.revision < f->roster.revision)
+        return 0;
     cleanup_shared_lock int lock = fleet_lock_shared("roster", API_TIMEOUT_MS, e);
     f->roster = roster;
     return lock < 0 ? lock : fleet_save_roster(f, e);

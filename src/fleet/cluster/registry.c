@@ -94,6 +94,7 @@ int registry_refresh(struct fleet *f, struct members *ret_members, struct err *e
     }
     if (ret_members)
         *ret_members = members;
+    roster.revision = roster_next_revision(&f->roster, &roster);
     f->roster = roster;
     return fleet_save_roster(f, e);
 }
@@ -226,7 +227,7 @@ int registry_restore(struct fleet *f, struct err *e)
     settings.revision = 0;
     r = registry_put_settings(f, &settings, e);
     if (r == 0)
-        puts("etcd has the fleet's settings again, from this server's copy.");
+        puts("etcd has the fleet's settings again, from the servers' newest copy.");
     return r;
 }
 

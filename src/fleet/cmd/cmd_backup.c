@@ -20,6 +20,7 @@
 #include "fleet/machine/vulcand.h"
 #include "fleet/pki/ca.h"
 #include "fleet/remote/backup.h"
+#include "fleet/trust/trust.h"
 
 #define DEFAULT_DIR "/var/backups/stead"
 #define DIGIT2      "[0-9][0-9]"
@@ -53,7 +54,7 @@ struct backup {
     struct manifest manifest;
     const char *name;
     int64_t size;
-    bool has_copies; /* Before the snapshots, vault had all keys of which this server has copies. */
+    bool has_copies; /* Before the snapshots, the stores had all that this server has copies of. */
 };
 
 static const char *time_text(struct fleet *f, int64_t time_s, bool for_name)
@@ -228,8 +229,11 @@ static void restore_copies(struct fleet *f, struct backup *b)
 
     vulcand_prepare_backup(f);
     (void)upkeep_restore_pod_network(f, &e);
+    const int policy = trust_restore_policy(f, &e);
+    if (policy == ERR_CONFIG)
+        fprintf(stderr, "Warning: the backup lacks the trust policy: %s\n", e.msg);
     const int r = upkeep_vault(f, &e);
-    b->has_copies = r == 0;
+    b->has_copies = r == 0 && policy == 0;
     if (r == ERR_NOT_FOUND)
         fprintf(stderr, "Warning: the backup lacks what vault has lost: %s\n", e.msg);
 }

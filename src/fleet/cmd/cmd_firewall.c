@@ -279,37 +279,52 @@ static char **words_of(struct arena *a, const struct json *array)
     return words;
 }
 
+static struct json *array_of(struct arena *a, char *const *words)
+{
+    struct json *array = json_arr(a);
+
+    for (; words && *words; words++)
+        json_add(array, json_cstr(a, *words));
+    return array;
+}
+
 /* The command is typed again for each new listener, and must not then open the ports to everybody.
  */
-static int recall_sources(struct fleet *f, struct options *o, struct err *e)
+static int recall_last_run(struct fleet *f, struct options *o, struct err *e)
 {
     struct json *last = NULL;
-    const char *text = "";
-    const int r =
-        o->from || o->remove ? -ENOENT : fleet_read_file(f, FIREWALL_STATE_FILE, &text, e);
+    const char *text = "", *listeners = "";
+    int r = o->remove ? -ENOENT : fleet_read_file(f, FIREWALL_STATE_FILE, &text, e);
 
+    if (r == 0 && json_parse_object(&f->a, slice_str(text), &last, e) < 0)
+        r = err_wrap(e, ERR_MALFORMED, FIREWALL_STATE_FILE);
+    /* With --from, the run needs nothing of the file, and replaces a damaged one. */
     if (r < 0)
-        return r == -ENOENT ? 0 : r;
-    if (json_parse_object(&f->a, slice_str(text), &last, e) < 0)
-        return err_wrap(e, ERR_MALFORMED, FIREWALL_STATE_FILE);
+        return r == -ENOENT || o->from ? 0 : r;
+    json_each (port, json_get(last, "listeners"))
+        listeners = text_join(&f->a, listeners, ",", text_copy(&f->a, port->text));
+    if (*listeners && !o->listeners)
+        fprintf(stderr,
+                "Warning: the last run had --listeners %s, and this one opens all of the fleet's "
+                "listeners. Give the option again to keep your choice.\n",
+                listeners);
+    if (o->from)
+        return 0;
     o->from = words_of(&f->a, json_get(last, "from"));
     o->clients = o->clients ?: words_of(&f->a, json_get(last, "clients"));
     return 0;
 }
 
-static int remember_sources(struct fleet *f, const struct options *o, struct err *e)
+static int remember_run(struct fleet *f, const struct options *o, struct err *e)
 {
-    struct json *last = json_obj(&f->a), *from = json_arr(&f->a), *clients = json_arr(&f->a);
+    struct json *last = json_obj(&f->a);
 
     /* Even without sources, the file tells `stead join --ssh` that the rules were applied. */
     if (o->remove)
         return fleet_remove_file(FIREWALL_STATE_FILE, e);
-    for (char **text = o->from; text && *text; text++)
-        json_add(from, json_cstr(&f->a, *text));
-    for (char **text = o->clients; text && *text; text++)
-        json_add(clients, json_cstr(&f->a, *text));
-    json_set_cstr(last, "from", from);
-    json_set_cstr(last, "clients", clients);
+    json_set_cstr(last, "from", array_of(&f->a, o->from));
+    json_set_cstr(last, "clients", array_of(&f->a, o->clients));
+    json_set_cstr(last, "listeners", array_of(&f->a, o->listeners));
     json_set_cstr(last, "balancer",
                   json_bool(&f->a, f->stage != STAGE_NONE &&
                                        balancers_name(&f->roster.settings, f->self.name)));
@@ -340,7 +355,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return print_active(f, e);
     /* It has its own lock, because a join may be waiting for these very rules. */
     cleanup_close int lock = fleet_lock("firewall", 0, e);
-    int r = MIN(lock, 0) ?: recall_sources(f, o, e) ?: choose_rules(f, o, &s.rules, e);
+    int r = MIN(lock, 0) ?: recall_last_run(f, o, e) ?: choose_rules(f, o, &s.rules, e);
     r = r ?: choose_kinds(f, o->kind, chosen, &found, e) ?: check_kinds(o->kind, chosen, &found, e);
     if (r < 0)
         return r;
@@ -359,7 +374,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         return err_set(e, -ENOBUFS, "write the commands");
     const char *script = text_copy(&f->a, buf_slice(&written));
     if (r == 0 && o->apply)
-        r = apply(script, e) ?: remember_sources(f, o, e);
+        r = apply(script, e) ?: remember_run(f, o, e);
     if (r < 0)
         return r;
     if (o->apply)

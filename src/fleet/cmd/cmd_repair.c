@@ -1,3 +1,4 @@
+#include "fleet/client/api.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cluster/upkeep.h"
 #include "fleet/cmd/command.h"
@@ -5,6 +6,8 @@
 #include "fleet/machine/guard.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
+#include "fleet/status/report.h"
+#include "fleet/trust/trust.h"
 
 struct options {
     bool dry_run;
@@ -38,13 +41,31 @@ static int check_settings(struct fleet *f, struct err *e)
     return lost > 0 ? check_etcd_data(f, e) : lost;
 }
 
+/* This server may have been off when the roster last changed. */
+static void take_newest_roster(struct fleet *f)
+{
+    size_t n = 0;
+    const struct report *responses =
+        report_gather_path(f, ROLE_SERVER, "/v1/roster", API_TIMEOUT_MS, &n);
+
+    for (const struct report *r = responses; r < responses + n; r++) {
+        struct roster copy;
+        if (r->failure || roster_read(&f->a, json_clone(&f->a, r->json), &copy, NULL) < 0)
+            continue;
+        if (strcmp(copy.settings.id, f->roster.settings.id) == 0 &&
+            copy.revision > f->roster.revision)
+            f->roster = copy;
+    }
+}
+
 /* The repair of this machine must not depend on etcd or vault, so a failure is only a warning. */
 static void restore_rights(struct fleet *f)
 {
     struct err e = {0};
-    int r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
 
-    r = r ?: upkeep_restore_users(f, &e) ?: upkeep_restore_pod_network(f, &e);
+    take_newest_roster(f);
+    int r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
+    r = r ?: upkeep_restore_users(f, &e) ?: trust_restore_policy(f, &e) ?: upkeep_restore_pod_network(f, &e);
     if (r > 0)
         puts("etcd has flannel's configuration again, from this server's copy.");
     r = MIN(r, 0) ?: upkeep_vault(f, &e);

@@ -164,7 +164,9 @@ static int print_result(struct fleet *f, const struct manifest *m, struct err *e
         printf(
             "\nThe old workers come back by themselves once a server has an old server's address "
             "(%s).\nOtherwise, type 'stead move --server %s' on each. Release 0.3 lacks that "
-            "command, so upgrade such a worker first.\n",
+            "command, so upgrade such a worker first.\nA worker that joined after the backup has "
+            "to join "
+            "again. So do all, if the certificate authority was replaced after it.\n",
             addresses, f->self.address);
     if (strcmp(f->roster.settings.issuer, m->roster.settings.issuer) != 0)
         puts("\nThe fleet has another certificate authority than the backup. Copy " CA_FILE

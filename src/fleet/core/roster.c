@@ -157,7 +157,7 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
 int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct err *e)
 {
     const struct json *machines = json_get(obj, "machines");
-    struct roster r = {0};
+    struct roster r = {.revision = json_get_i64(obj, "revision", 0)};
 
     if (settings_read(a, json_get(obj, "settings"), &r.settings, e) < 0)
         return ERR_MALFORMED;
@@ -172,6 +172,17 @@ int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct er
         return err_say(e, ERR_MALFORMED, "the list of machines has no server");
     *ret = r;
     return 0;
+}
+
+int64_t roster_next_revision(const struct roster *old, const struct roster *read)
+{
+    /* A deleted record leaves no revision behind, but its deletion came after the old copy. */
+    int64_t revision = old->revision + (read->n < old->n);
+
+    revision = MAX(revision, read->settings.revision);
+    roster_each (m, read)
+        revision = MAX(revision, m->revision);
+    return revision;
 }
 
 struct json *roster_part(struct arena *a, struct json *obj, const char *name)
@@ -273,6 +284,9 @@ struct json *roster_json(struct arena *a, const struct roster *r, const struct m
     }
     json_set_cstr(obj, "settings", settings_json(a, &r->settings));
     json_set_cstr(obj, "machines", machines);
+    /* A worker would have to write its copy whenever any machine's record changes. */
+    if (viewer->role == ROLE_SERVER && r->revision)
+        json_set_cstr(obj, "revision", json_i64(a, r->revision));
     return obj;
 }
 

@@ -79,6 +79,9 @@ struct roster {
     struct settings settings;
     struct machine *machines;
     size_t n;
+    /* Of two servers' copies, the one with the higher revision is newer. It is 0 on a worker, and
+     * in the copies of releases up to 0.4. */
+    int64_t revision;
 };
 
 /* The checks and readers return 0, or ERR_USAGE and ERR_MALFORMED with the reason. */
@@ -90,6 +93,10 @@ int role_parse(const char *name, enum role *ret, struct err *e);
 int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct err *e);
 int settings_read(struct arena *a, struct json *obj, struct settings *ret, struct err *e);
 int roster_read(struct arena *a, struct json *obj, struct roster *ret, struct err *e);
+
+/* Returns the revision for a roster that was just read from etcd, and that replaces the copy `old`.
+ */
+int64_t roster_next_revision(const struct roster *old, const struct roster *read);
 
 /* Returns the object that obj has under that name, which is added if need be. */
 struct json *roster_part(struct arena *a, struct json *obj, const char *name);

@@ -59,6 +59,30 @@ static void a_worker_sees_the_servers_and_itself_with_unknown_members(void **sta
     assert_true(settings_have_service(&seen.settings, "later"));
 }
 
+static void each_change_makes_a_servers_copy_newer(void **state)
+{
+    struct fleet *f = *state;
+    struct machine machines[] = {{.revision = 5}, {.revision = 9}};
+    struct roster old = {0}, read = {{.revision = 3}, machines, 2};
+
+    read.revision = roster_next_revision(&old, &read);
+    assert_int_equal(read.revision, 9);
+    old = read;
+    assert_int_equal(roster_next_revision(&old, &read), 9);
+    /* The machine with the newest record is removed. */
+    read.n = 1;
+    assert_int_equal(roster_next_revision(&old, &read), 10);
+    read.settings.revision = 12;
+    assert_int_equal(roster_next_revision(&old, &read), 12);
+
+    struct arena *a = &f->a;
+    old = f->roster;
+    old.revision = 12;
+    assert_int_equal(roster_read(a, roster_json(a, &old, &old.machines[0]), &read, NULL), 0);
+    assert_int_equal(read.revision, 12);
+    assert_null(json_get(roster_json(a, &old, &old.machines[1]), "revision"));
+}
+
 static void a_restriction_of_the_wrong_type_is_refused(void **state)
 {
     static const char *const flags[] = {"removing", "trusted", "manual_unseal"};
@@ -296,6 +320,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_worker_sees_the_servers_and_itself_with_unknown_members),
         cmocka_unit_test(unknown_members_of_kubernetes_are_written_back),
+        cmocka_unit_test(each_change_makes_a_servers_copy_newer),
         cmocka_unit_test(a_restriction_of_the_wrong_type_is_refused),
         cmocka_unit_test(names_and_addresses_are_safe_in_paths_and_files),
         cmocka_unit_test(a_new_machine_takes_nothing_from_another),

@@ -206,6 +206,12 @@ static void judge_locks(struct judge *j)
                   text_fmt(j->a, "the reboot locks cannot be read: %s",
                            status_clean(j->a, slice_str(j->in->semaphores_failure))),
                   "");
+    if (j->in->rollout_holder)
+        judge_add(j, j->notes, NULL,
+                  text_fmt(j->a, "reboots wait, because %s holds the rollout lock",
+                           j->in->rollout_holder),
+                  "If that command was interrupted, type it again there, or wait until the lock "
+                  "expires.");
     if (!j->in->semaphores)
         return;
     j->locks = add_member(j->status, "reboot_locks", json_arr(j->a));

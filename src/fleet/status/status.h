@@ -13,6 +13,8 @@
 #include "fleet/status/report.h"
 
 #define LOCK_PREFIX "/coreos.com/updateengine/rebootlock/"
+/* The rollout lock lies beside the reboot locks, where every machine may read. */
+#define ROLLOUT_KEY LOCK_PREFIX "rollout"
 /* Times are read in whole seconds, and a clock that is set by NTP is far nearer than this. */
 #define CLOCK_SKEW_MAX_S 5
 #define ASK_DOCTOR       "Type 'stead doctor' there."
@@ -41,6 +43,7 @@ struct status_input {
     const struct json *records[RECORD_KINDS];
     const char *records_failure[RECORD_KINDS];
     struct tally tally;
+    const char *rollout_holder; /* It is NULL if the rollout lock is free, or was not read. */
 };
 
 /* Gives the object that `stead status --json` prints (docs/reference/fleet.md). */

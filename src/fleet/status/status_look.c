@@ -21,6 +21,8 @@ static void read_semaphores(struct fleet *f, struct fleet *reader, struct status
         const char *key = text_copy(&f->a, slice_of(entry->bytes, entry->key_len));
         const struct slice value = key_entry_value(entry);
         struct json *semaphore = NULL;
+        if (strcmp(key, ROLLOUT_KEY) == 0)
+            in->rollout_holder = status_clean(&f->a, value);
         if (fnmatch("*/semaphore", key, 0) != 0)
             continue;
         /* Any worker can write here, and must not be able to fill the arena. */

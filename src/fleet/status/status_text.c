@@ -9,8 +9,7 @@
 #define NEW_CA                                                                                     \
     "The authority is gone. Type 'stead rotate-ca' on a server, unless you restore a backup to "   \
     "keep it."
-#define FROM_COPY                                                                                  \
-    "Type 'stead repair' on a server that was running at the deletion. Another has an old copy."
+#define FROM_COPY                "Type 'stead repair' on a server, which puts back the servers' newest copy."
 #define TEXT_MAX                 200 /* bytes of a foreign text: two or three lines of a screen */
 #define RENEWED_IF_DATE_IS_RIGHT "If the date is right, it is renewed once vault is unsealed."
 

@@ -29,7 +29,7 @@ struct scene {
     const char *changes[4]; /* The last is for every worker. */
     enum health health;
     const char *shown[3], *not_shown;
-    const char *semaphores;
+    const char *semaphores, *rollout_holder;
     size_t workers; /* 0 means one. */
     bool all, c_is_learner;
     const char *settings, *checks, *applies;
@@ -100,7 +100,8 @@ static size_t check(const struct scene *s)
         NOW + 5 * YEAR_S,
         parse(&a, s->semaphores ?: ""),
         .records = {parse(&a, s->checks ?: ""), parse(&a, s->applies ?: "")},
-        .tally = verdict_tally(&(struct roster){settings, machines, n})};
+        .tally = verdict_tally(&(struct roster){settings, machines, n}),
+        .rollout_holder = s->rollout_holder};
     const enum health health = status_judge(&a, &in, &status);
     FILE *out = open_memstream(&screen, &size);
     status_print(&a, status, s->all, out);
@@ -209,6 +210,7 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{0}, HEALTH_GOOD, .not_shown = "rotate-ca"},
         {{0}, HEALTH_GOOD, {"rotate-ca' has not finished"}, .settings = "'next_issuer':'x'"},
         {{0}, HEALTH_GOOD, {"rotate-ca' has not finished"}, .settings = "'old_issuer':'x'"},
+        {{0}, HEALTH_GOOD, {"reboots wait, because 'stead config' on b holds"}, .rollout_holder = "'stead config' on b"},
         {{0}, HEALTH_GOOD, {"held by b\n"}, .semaphores = "'semaphore':{'holders':['id-b']}"},
         {{0}, HEALTH_GOOD, {"held by gone for 2 h", "over an hour"},
          .semaphores = "'semaphore':{'holders':['gone'],'tickets':{'gone':{'since':999992000}}}"},

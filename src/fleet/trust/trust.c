@@ -70,6 +70,16 @@ int trust_mirror(struct fleet *f, struct err *e)
     return trust_get_text(f, &text, e) ?: trust_write_copy(f, text, e);
 }
 
+int trust_restore_policy(struct fleet *f, struct err *e)
+{
+    const char *text = NULL;
+    const int r = f->roster.settings.trust.serial ? registry_get_policy(f, &text, e) : 0;
+
+    if (r != ERR_CONFIG)
+        return r;
+    return trust_get_text(f, &text, e) ?: registry_put_policy(f, &f->roster.settings, text, e);
+}
+
 static _Atomic uint64_t n_passed, n_refused;
 
 struct trust_counts trust_counts(void)

@@ -25,6 +25,9 @@ int trust_write_key(struct fleet *f, struct err *e);
 int trust_write_copy(struct fleet *f, const char *text, struct err *e);
 /* Brings both up to date, if the fleet has a policy. Workers have them only in a trusted fleet. */
 int trust_mirror(struct fleet *f, struct err *e);
+/* Puts the fleet's policy back into etcd from this server's copy, if etcd lacks it. Returns 0,
+ * ERR_CONFIG if the copy is not the policy that the settings name, or a failure of etcd. */
+int trust_restore_policy(struct fleet *f, struct err *e);
 
 /* attestation_challenge and attestation_verify with a key that lasts as long as this process. */
 int trust_challenge(struct arena *a, const struct json *claim, struct json **ret, struct err *e);

@@ -8,9 +8,7 @@
 #include "fleet/rights/ownership.h"
 #include "fleet/status/status.h"
 
-/* It lies beside the reboot locks, where every machine may read. */
-#define ROLLOUT_KEY LOCK_PREFIX "rollout"
-#define SHOWN_MAX   100 /* Any machine can write a holder's name, so a message cuts it. */
+#define SHOWN_MAX 100 /* Any machine can write a holder's name, so a message cuts it. */
 
 /* Gives the condition for a write, unless the lock has another holder. holder may be NULL. */
 static int read_rollout(struct fleet *f, const char *holder, int64_t *ret_when, struct err *e)
