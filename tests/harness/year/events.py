@@ -231,7 +231,8 @@ class Events:
             advised = time.monotonic()
             if not planted[0].undo and not within(rules.LIE_S, lambda: self.judge.health(advised) == {"healthy"}):
                 self.judge.follow_advice(UNDOING)
-            self.undo(self.first, *planted)
+            # A server whose own user is gone has no right to undo that.
+            self.undo(self.world.hosts[SERVERS[f".{SERVERS[0]}." in planted[0].name]], *planted)
 
     def absurd(self) -> None:
         if planted := self.inflict(faults.settings(self.world)):
