@@ -1,6 +1,7 @@
 /* references: what one object may use of another, within and across namespaces. */
 #include "base/base64.h"
 #include "crypto/x509/read.h"
+#include "kube/selector.h"
 #include "vulcand/kube/rules.h"
 #include "vulcand/model/model.h"
 
@@ -115,15 +116,6 @@ const char *ca_bundle(struct task *t, const struct json *names)
     return bundle;
 }
 
-static bool expression_matches(const struct json *expression, const struct json *labels)
-{
-    const struct json *label = json_get(labels, tree_text(expression, "key"));
-    const bool is_in = label && tree_contains(tree_at(expression, "values"), tree_string(label));
-
-    return tree_is(expression, "operator", is_in ? "In" : "NotIn") ||
-           tree_is(expression, "operator", label ? "Exists" : "DoesNotExist");
-}
-
 bool namespace_is_allowed(struct task *t, const struct json *namespaces, const char *from_default,
                           const char *parent_namespace)
 {
@@ -135,11 +127,6 @@ bool namespace_is_allowed(struct task *t, const struct json *namespaces, const c
         return text_equals(from, "All");
     const struct json *labels =
         tree_at(task_object(t, NAMESPACE, "", t->namespace), "metadata.labels");
-    bool matches = labels && tree_at(namespaces, "selector");
 
-    tree_each (it, namespaces, "selector.matchLabels")
-        matches &= json_equal(it, json_get_slice(labels, it->key));
-    tree_each (it, namespaces, "selector.matchExpressions")
-        matches &= expression_matches(it, labels);
-    return matches;
+    return labels && kube_selector_matches(tree_at(namespaces, "selector"), labels);
 }
