@@ -78,6 +78,33 @@ def test_routes_of_kubernetes_do_not_fall_to_stored_ones(new_vulcand: Any, new_b
 
 
 @pytest.mark.slow
+def test_routes_that_need_no_secret_serve_while_secrets_cannot_be_listed(new_vulcand: Any, cluster: Cluster, tmp_path: pathlib.Path) -> None:
+    def status(host: str, port: int = cluster.http) -> int:
+        return int(fetch(port, headers={"Host": host}).status)
+    port, guard = free_port(), {"auth-type": "basic", "auth-secret": "users"}
+    pki = Pki(tmp_path)
+    cluster.put("secrets", tls_secret("tls", *pki.issue("a", "a", "DNS:tls.test")))
+    cluster.put("secrets", {"metadata": {"namespace": "default", "name": "users"},
+                            "data": {"auth": base64.b64encode(b"u:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=").decode()}})
+    cluster.put("ingresses", ingress("plain.test", "web"))
+    cluster.put("ingresses", ingress("guarded.test", "web", guard))
+    cluster.put("ingresses", ingress("tls.test", "web", tls=[{"hosts": ["tls.test"], "secretName": "tls"}]))
+    cluster.put("gateways", gateway("edge", port))
+    cluster.put("httproutes", http_route("route.test", "edge", "web"))
+    cluster.refuse("secrets")
+    assert "only routes without Secrets" in new_vulcand(*cluster.flags).log
+    assert status("plain.test") == status("route.test", port) == 200
+    assert status("guarded.test") >= 500
+    asked = len(cluster.asked("secrets"))
+    until(lambda: len(cluster.asked("secrets")) > asked)
+    assert {request.method for request in cluster.asked("")} == {"GET"}
+    cluster.refuse()
+    cluster.status("ingresses", "tls.test")
+    ssl.create_default_context(cafile=pki.ca).wrap_socket(connect(cluster.https), server_hostname="tls.test").close()
+    assert status("guarded.test") == 401 and not cluster.asked("events")
+
+
+@pytest.mark.slow
 def test_secrets_of_kubernetes_do_not_hide_a_wrong_seal_key(new_vulcand: Any, fresh: Any, cluster: Cluster, tmp_path: pathlib.Path) -> None:
     files, seal = Pki(tmp_path).issue("a", "a", "DNS:a.test"), tmp_path / "seal"
     cert, key = (base64.b64encode(f.read_bytes()).decode() for f in files)

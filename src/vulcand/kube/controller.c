@@ -10,9 +10,12 @@
 
 /* Requests on the main thread wait this long for the translator. */
 #define TURN_NS (2 * NS_PER_MS)
-/* Ingresses wait this long for Gateway API's lists, which outlasts the reflector's longest pause.
- */
-#define PATIENCE_MS 20000
+/* The routes that need no Secret wait this long for the list of Secrets. The API server cannot give
+ * that while the vault that encrypts them is sealed. */
+#define SECRETS_PATIENCE_MS 5000
+/* Ingresses wait this much longer for Gateway API's lists. Both together outlast the reflector's
+ * longest pause. */
+#define GATEWAYS_PATIENCE_MS 15000
 
 struct controller {
     struct source *source;
@@ -22,7 +25,8 @@ struct controller {
     uv_idle_t idle;
     uv_timer_t patience;
     char *in_cluster[2]; /* a list of one URL */
-    bool must_be_complete, does_without_gateways, is_failing;
+    unsigned without;    /* The flags of enum translator_optional that are no longer awaited. */
+    bool must_be_complete, is_failing;
 };
 
 static void on_key(void *ctx, const char *key, const char *value)
@@ -55,28 +59,42 @@ static void translate(uv_idle_t *idle)
         if (uv_hrtime() > end_ns)
             return;
     uv_idle_stop(idle);
+    /* Until then, statuses and Events would say that Secrets are missing. */
+    if (translator_is_listed(c->translator, WITHOUT_GATEWAYS))
+        writer_start(c->writer);
 }
 
-static void on_gateways_late(uv_timer_t *timer)
+static void on_change(void *ctx);
+
+static void on_late(uv_timer_t *timer)
 {
     struct controller *c = timer->data;
 
-    log_warn("kubernetes", "only Ingresses are served until all that Gateways need can be listed");
-    c->does_without_gateways = true;
-    uv_idle_start(&c->idle, translate);
+    if (c->without & WITHOUT_SECRETS) {
+        log_warn("kubernetes",
+                 "only Ingresses are served until all that Gateways need can be listed");
+        c->without |= WITHOUT_GATEWAYS;
+    } else if (!translator_is_listed(c->translator, WITHOUT_GATEWAYS)) {
+        log_warn("kubernetes", "only routes without Secrets are served until those can be listed");
+    }
+    c->without |= WITHOUT_SECRETS;
+    on_change(c);
 }
 
 static void on_change(void *ctx)
 {
     struct controller *c = ctx;
 
-    if (translator_is_listed(c->translator, !c->does_without_gateways)) {
+    if (translator_is_listed(c->translator, c->without)) {
         uv_timer_stop(&c->patience);
         uv_idle_start(&c->idle, translate);
-    } else if (!c->must_be_complete && translator_is_listed(c->translator, false) &&
-               !uv_is_active((uv_handle_t *)&c->patience)) {
-        uv_timer_start(&c->patience, on_gateways_late, PATIENCE_MS, 0);
+        return;
     }
+    if (c->must_be_complete || uv_is_active((uv_handle_t *)&c->patience))
+        return;
+    if (translator_is_listed(c->translator, WITHOUT_GATEWAYS | WITHOUT_SECRETS))
+        uv_timer_start(&c->patience, on_late,
+                       c->without ? GATEWAYS_PATIENCE_MS : SECRETS_PATIENCE_MS, 0);
 }
 
 static void on_state(void *ctx, const char *problem)

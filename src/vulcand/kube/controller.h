@@ -26,7 +26,7 @@ struct controller_conf {
     const struct controller_flags *flags;
     const char *interface;
     bool has_acme;
-    bool must_be_complete; /* Ingresses are never served while Gateway API cannot be listed. */
+    bool must_be_complete; /* Nothing is served while Gateway API or Secrets cannot be listed. */
     struct source *source;
 };
 

@@ -15,7 +15,7 @@ struct inputs {
     struct arena arena; /* The size of an object bounds it. */
     struct list moves, endpoint_moves;
     bool has_begun;    /* The first batch has begun. */
-    bool has_gateways; /* Every kind has been listed. */
+    bool has_gateways; /* Every kind but Secrets has been listed. */
     size_t change;     /* the number of the present event or list */
     struct collection collections[TRANSLATOR_KINDS];
 };
@@ -182,7 +182,7 @@ static void end_list(void *store, bool complete)
         map_for_each (it, &c->store.listing.map)
             enter(it->value);
     kube_store_ops.end_list(store, complete);
-    if (in->has_gateways || !inputs_are_listed(in, true))
+    if (in->has_gateways || !inputs_are_listed(in, WITHOUT_SECRETS))
         return;
     in->has_gateways = true;
     for (size_t i = 0; i < TRANSLATOR_KINDS; i++)
@@ -240,11 +240,15 @@ struct kube_collection inputs_collection(struct inputs *in, enum node_type type)
     return (struct kube_collection){in->collections[type].path, &ops, &in->collections[type].store};
 }
 
-bool inputs_are_listed(const struct inputs *in, bool with_gateways)
+bool inputs_are_listed(const struct inputs *in, unsigned without)
 {
-    for (size_t i = 0; i < TRANSLATOR_KINDS; i++)
-        if (!in->collections[i].store.listed && (with_gateways || !is_for_gateways(i)))
+    for (size_t i = 0; i < TRANSLATOR_KINDS; i++) {
+        const unsigned group = i == SECRET          ? WITHOUT_SECRETS
+                               : is_for_gateways(i) ? WITHOUT_GATEWAYS
+                                                    : 0;
+        if (!in->collections[i].store.listed && !(without & group))
             return false;
+    }
     return true;
 }
 

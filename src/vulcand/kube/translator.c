@@ -174,9 +174,9 @@ struct kube_collection translator_collection(struct translator *tr, size_t index
     return inputs_collection(tr->inputs, (enum node_type)index);
 }
 
-bool translator_is_listed(const struct translator *tr, bool with_gateways)
+bool translator_is_listed(const struct translator *tr, unsigned without)
 {
-    return inputs_are_listed(tr->inputs, with_gateways);
+    return inputs_are_listed(tr->inputs, without);
 }
 
 bool translator_step(struct translator *tr, int64_t now_s)

@@ -19,6 +19,9 @@ struct translator;
 /* The last three are for copies. */
 enum write_kind { WRITE_STATUS, WRITE_EVENT, WRITE_CREATE, WRITE_REPLACE, WRITE_DELETE };
 
+/* The translator can begin without these, as if there were no such objects. */
+enum translator_optional { WITHOUT_GATEWAYS = 1, WITHOUT_SECRETS = 2 };
+
 /* The strings are borrowed until the translator is freed. */
 struct translator_conf {
     const char *interface;          /* the host of shared listeners, or "" for all addresses */
@@ -45,8 +48,9 @@ struct translator *translator_new(const struct translator_conf *conf);
 void translator_free(struct translator *tr);
 /* Returns where objects come from and go to, for an index below TRANSLATOR_KINDS. */
 struct kube_collection translator_collection(struct translator *tr, size_t index);
-/* Returns whether all that Ingresses need, and Gateways if asked, is listed or found absent. */
-bool translator_is_listed(const struct translator *tr, bool with_gateways);
+/* Returns whether all kinds are listed or found absent, except those that the flags of enum
+ * translator_optional leave out. */
+bool translator_is_listed(const struct translator *tr, unsigned without);
 /* Asks why each listener or host with AutoCert fails, or NULL. The next steps report that. */
 void translator_check_problems(struct translator *tr,
                                const char *(*problem_of)(void *ctx, const char *id), void *ctx);

@@ -48,6 +48,7 @@ struct writer {
     struct list ready, delayed;
     struct slot slots[CALLS_MAX];
     uint64_t quiet_until_ms;
+    bool is_started;
 };
 
 static void write_free(struct write *write)
@@ -134,7 +135,7 @@ static void send_next(struct slot *s)
 {
     struct writer *w = s->writer;
 
-    if (s->call || list_empty(&w->ready))
+    if (!w->is_started || s->call || list_empty(&w->ready))
         return;
     struct write *write = list_first(&w->ready, struct write, link);
     cleanup_free char *path = xstrdup(write->path);
@@ -187,6 +188,13 @@ struct writer *writer_new(uv_loop_t *loop, struct kube_reflector *reflector)
     uv_timer_init(loop, &w->timer);
     w->timer.data = w;
     return w;
+}
+
+void writer_start(struct writer *w)
+{
+    if (!w->is_started)
+        uv_timer_start(&w->timer, on_tick, PAUSE_MS, TICK_MS);
+    w->is_started = true;
 }
 
 void writer_set(struct writer *w, const char *path, const char *body, enum write_kind kind)

@@ -13,6 +13,8 @@
 struct writer;
 
 struct writer *writer_new(uv_loop_t *loop, struct kube_reflector *reflector);
+/* Nothing is sent before the first call. */
+void writer_start(struct writer *w);
 /* Takes the arguments of the translator's on_write, and copies them. */
 void writer_set(struct writer *w, const char *path, const char *body, enum write_kind kind);
 /* Call it before the reflector is closed. The writer frees itself while the loop runs on. */
