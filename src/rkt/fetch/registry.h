@@ -26,6 +26,7 @@ struct registry_endpoint {
     const struct auth *auth;    /* AUTH_BASIC, or AUTH_OAUTH for a token of the registry itself */
     const char *refresh_token;  /* is exchanged for tokens (OAuth 2, RFC 6749 section 6) */
     bool is_pull_secret;        /* The credentials are not from auth.d. */
+    bool is_for_kubernetes;     /* Credentials in auth.d would serve every pod of the node. */
     const struct cosign_keys *keys;  /* One of them has to have signed the image. */
     const struct tpm_policy *policy; /* An image that it lists needs no signature. */
     /* Narrows --insecure-options=http: whether a token service may be asked at this http URL. */

@@ -134,6 +134,11 @@ int session_authorize(struct session *s, const char *header, struct err *e)
     if (!s->at->auth && s->at->authorization)
         return err_set(e, ERR_NOT_TRUSTED,
                        "%s does not accept the header Authorization of hosts.toml", s->server);
+    if (!s->at->auth && s->at->is_for_kubernetes)
+        return err_set(
+            e, ERR_NOT_TRUSTED,
+            "%s asks for a user and a password: name a Secret for it in the pod's imagePullSecrets",
+            s->server);
     if (!s->at->auth || s->authorization)
         return err_set(e, ERR_NOT_TRUSTED,
                        s->at->auth ? "%s does not accept the credentials that %s/auth.d has for it"

@@ -115,6 +115,7 @@ int pull_secret_apply(struct arena *a, const Cri__AuthConfig *secret, const char
 {
     struct auth auth = {0};
 
+    at->is_for_kubernetes = !at->mirror;
     if (!secret || !registry_same(*secret->server_address ? secret->server_address : registry,
                                   at->mirror ?: registry))
         return 0;
