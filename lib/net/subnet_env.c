@@ -70,7 +70,9 @@ int subnet_env_parse(struct slice text, struct subnet_env *ret, struct err *e)
     struct slice masq = value_of(text, "FLANNEL_IPMASQ");
 
     *ret = (struct subnet_env){.mtu = parse_mtu(value_of(text, "FLANNEL_MTU")),
-                               .ip_masq = slice_eq_str(masq, "true")};
+                               .ip_masq = slice_eq_str(masq, "true"),
+                               .has_policies =
+                                   slice_eq_str(value_of(text, "FLANNEL_NETWORK_POLICY"), "true")};
     for (size_t f = 0; f < 2; f++) {
         int r = parse_family(text, f, ret, e);
         if (r < 0)
@@ -103,6 +105,7 @@ int subnet_env_format(const struct subnet_env *env, struct buf *out)
 {
     if (format_family(env, 0, out) < 0 || format_family(env, 1, out) < 0)
         return -ENOBUFS;
-    return buf_printf(out, "FLANNEL_MTU=%u\nFLANNEL_IPMASQ=%s\n", env->mtu,
-                      env->ip_masq ? "true" : "false");
+    return buf_printf(out, "FLANNEL_MTU=%u\nFLANNEL_IPMASQ=%s\n%s", env->mtu,
+                      env->ip_masq ? "true" : "false",
+                      env->has_policies ? "FLANNEL_NETWORK_POLICY=true\n" : "");
 }

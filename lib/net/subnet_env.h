@@ -16,6 +16,13 @@
 /* The suffix of a second such file, for a subnet that flanneld has taken from its saved state. */
 #define SUBNET_ENV_UNCONFIRMED ".unconfirmed"
 
+/* The suffix of the datagram socket at which flanneld is asked about a pod of Kubernetes that is
+ * being attached. The request is "NAMESPACE/NAME/UID". The response is SUBNET_ENV_POLICY_READY once
+ * the pod's rules are in the kernel, and until then says what is missing. */
+#define SUBNET_ENV_POLICY_SOCKET ".policy"
+#define SUBNET_ENV_POLICY_READY  "ready"
+#define SUBNET_ENV_POLICY_MAX    512 /* Bytes of either. A request has at most 354. */
+
 #define SUBNET_ENV_PATH         "/run/flannel/subnet.env"
 #define SUBNET_ENV_MAX          8192 /* Bytes of a file. Real ones have less than 300. */
 #define SUBNET_ENV_NETWORKS_MAX 8    /* Of one family. Only Kubernetes ever had more than one. */
@@ -27,6 +34,7 @@ struct subnet_env {
     struct cidr subnet[2]; /* The family is 0 where there is none. */
     uint32_t mtu;
     bool ip_masq;
+    bool has_policies; /* flanneld has the socket for network policies. */
 };
 
 /* Ignores lines that it does not know, comments, quotes and "export". Returns 0, or ERR_CONFIG with

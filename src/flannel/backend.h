@@ -24,8 +24,9 @@ struct host {
     const struct options *options;
     struct network network;
     struct uplink uplink;
-    uint32_t mtu;      /* For pods, and for the backend's devices. */
-    struct lease self; /* It has subnets while the host holds them. */
+    uint32_t mtu;           /* For pods, and for the backend's devices. */
+    struct lease self;      /* It has subnets while the host holds them. */
+    bool has_policy_socket; /* The CNI plugin is to wait for the rules of each pod. */
     /* Schedules a reconciliation. With `check` it prepares and checks everything again. */
     void (*wake)(struct host *h, bool check);
 

@@ -3,7 +3,7 @@ flannel_deps = [dep_etcd_client, dep_kube, dep_net, dep_template_regex]
 lib_flannel = static_library('flannel_core', 'backend.c', 'catch_all.c', 'model/choose.c', 'model/command.c', 'daemon.c', 'entries.c', 'extension.c',
   'firewall.c', 'holder.c', 'kernel.c', 'model/lease.c', 'model/network.c', 'options.c', 'reconcile.c', 'routed.c', 'saved.c', 'status.c',
   'subnet_file.c', 'model/table.c', 'udp.c', 'uplink.c', 'uplink_history.c', 'vxlan.c', 'wireguard.c', 'wireguard_msg.c',
-  'policy/cluster.c', 'policy/cni_leases.c', 'policy/compile.c', 'policy/enforcer.c', 'policy/filter.c', 'policy/pod.c',
+  'policy/attach.c', 'policy/cluster.c', 'policy/cni_leases.c', 'policy/compile.c', 'policy/enforcer.c', 'policy/filter.c', 'policy/pod.c',
   'policy/policy.c', 'policy/ruleset.c',
   include_directories: inc, dependencies: flannel_deps)
 dep_flannel = declare_dependency(link_with: lib_flannel, dependencies: flannel_deps)

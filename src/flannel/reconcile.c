@@ -305,6 +305,7 @@ static int install(struct daemon *d, const struct table *t, bool check, struct e
     }
     report(d, PART_ROUTES, sync_entries(d, &scope, &peers, check, e), e);
     int r = d->backend->sync ? report(d, PART_PEERS, d->backend->sync(h, &peers, check, e), e) : 0;
+    enforcer_set_peers(&d->enforcer, &peers);
     free(peers.v);
     if (!check)
         return 0;

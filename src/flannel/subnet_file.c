@@ -24,7 +24,8 @@ int subnet_file_sync(const struct host *h, const char *path,
                      const struct cidr subnet[static FAMILIES], char **written, struct err *e)
 {
     cleanup_buf struct buf wanted = {.max = SUBNET_ENV_MAX};
-    struct subnet_env env = {.mtu = h->mtu, .ip_masq = h->options->ip_masq};
+    struct subnet_env env = {
+        .mtu = h->mtu, .ip_masq = h->options->ip_masq, .has_policies = h->has_policy_socket};
 
     for (enum family f = V4; f < FAMILIES; f++) {
         env.networks[f][0] = h->network.pool[f].network;

@@ -67,12 +67,14 @@ def app(name: str) -> dict[str, Any]:
 
 
 def pod_object(name: str, node: str, *ips: str) -> dict[str, Any]:
-    return {"metadata": {"namespace": "shop", "name": name, "labels": {"app": name}}, "status": {"podIPs": [{"ip": ip} for ip in ips]},
+    return {"metadata": {"namespace": "shop", "name": name, "uid": "u1", "labels": {"app": name}},
+            "status": {"podIPs": [{"ip": ip} for ip in ips]},
             "spec": {"nodeName": node, "containers": [{"ports": [{"name": "http", "containerPort": 80}]}]}}
 
 
 class Pod:
-    def __init__(self, host: Any, name: str, kubernetes: bool = True) -> None:
+    def __init__(self, host: Any, name: str, kubernetes: bool = True, uid: str = "") -> None:
+        """Without a UID, the plugin cannot name the pod to flanneld, as other plugins cannot."""
         self.net, plugins = host.lan.namespace(), pathlib.Path(program("flanneld")).parent / "rkt-plugins"
         self.net.shell("echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad")
         conf = {"cniVersion": "1.0.0", "name": "pods", "type": "flannel", "subnetFile": str(host.subnet_file), "dataDir": f"{host.dir}/flannel",
@@ -80,7 +82,7 @@ class Pod:
                 "delegate": {"isDefaultGateway": True, "hairpinMode": True} | ({"kubernetes": True} if kubernetes else {})}
         result = subprocess.check_output(input=json.dumps(conf).encode(), args=host.net.argv(
             "env", "CNI_COMMAND=ADD", f"CNI_CONTAINERID={name}", f"CNI_NETNS=/proc/{self.net.anchor.pid}/ns/net", "CNI_IFNAME=eth0",
-            f"CNI_PATH={plugins}", plugins / "flannel"))
+            f"CNI_ARGS=IgnoreUnknown=1;K8S_POD_NAMESPACE=shop;K8S_POD_NAME={name};K8S_POD_UID={uid}", f"CNI_PATH={plugins}", plugins / "flannel"))
         self.ip, self.ip6 = (item["address"].split("/")[0] for item in json.loads(result)["ips"])
         self.object = pod_object(name, host.ip, self.ip, self.ip6)
 
@@ -198,6 +200,54 @@ def test_an_isolated_pod_starts_closed_and_pods_of_rkt_stay_open(c: Cluster) -> 
     assert dropped(new, c.web) and dropped(c.web, new) and c.metric("starting_pods") == 1
     c.change("pods", new.object)
     assert allowed(new, c.db) and dropped(new, c.web) and c.metric("starting_pods") == 0
+
+
+def test_a_pod_has_its_rules_when_it_is_attached_and_waits_for_no_other(c: Cluster) -> None:
+    Pod(c.host, "before-any-policy", uid="u1")
+    for name in "stuck", "free", "new":
+        c.api.put("pods", pod_object(name, c.host.ip))
+    c.api.put("networkpolicies", {"metadata": {"namespace": "shop", "name": "stuck"}, "spec": app("stuck") | {"policyTypes": BOTH}})
+    c.api.put("networkpolicies", {"metadata": {"namespace": "shop", "name": "new"}, "spec": app("new") | {"egress": [{"to": [app("db")]}]}})
+    until(lambda: c.metric("starting_pods") == 2)
+    free, new = Pod(c.host, "free", uid="u1"), Pod(c.host, "new", uid="u1")
+    assert allowed(free, c.web) and allowed(c.web, free) and allowed(new, c.db) and dropped(new, c.web) and dropped(free, new)
+    assert c.metric("starting_pods") == 1
+
+
+@pytest.mark.slow
+def test_no_pod_is_attached_before_flanneld_knows_its_policies(c: Cluster) -> None:
+    c.api.put("pods", pod_object("new", c.host.ip))
+    c.policy("new")
+    # This is the state after a reboot.
+    c.host.stop()
+    c.host.net.run("nft", f"delete {TABLE}")
+    c.api.refuse("pods")
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        new, successor = (threads.submit(Pod, c.host, name, uid=uid) for name, uid in (("new", "u1"), ("next", "u2")))
+        c.api.put("pods", pod_object("next", c.host.ip))
+        c.host.start().logs("cannot follow pods")
+        assert not concurrent.futures.wait([new, successor], 1).done
+        c.api.refuse()
+        assert dropped(c.web, new.result()) and allowed(new.result(), c.web) and not successor.done()
+        c.api.put("pods", pod_object("next", c.host.ip) | {"metadata": {"namespace": "shop", "name": "next", "uid": "u2"}})
+        assert allowed(c.web, successor.result())
+
+
+@pytest.mark.slow
+def test_a_policy_names_other_hosts_by_their_addresses_or_their_programs(c: Cluster) -> None:
+    second, third = c.node(), c.node()
+    until(lambda: len(c.host.routes()) >= 2 and second.routes() and third.routes())
+    assert allowed(second, c.db) and allowed(third, c.db)
+    c.policy("db", ingress=[{"from": [{"ipBlock": {"cidr": f"{second.ip}/32"}}, {"ipBlock": {"cidr": f"{second.ip6}/128"}}]}])
+    assert allowed(second, c.db) and dropped(third, c.db)
+    programs = {"programs.stead/ingress": f"192.0.2.200, {third.ip}", "programs.stead/vault": second.ip}
+    c.api.put("namespaces", {"metadata": {"name": "kube-system", "annotations": programs}})
+    c.policy("db", ingress=[{"from": [{"namespaceSelector": {}}]}])
+    assert dropped(second, c.db) and dropped(third, c.db)
+    ingress = [{"namespaceSelector": {}, "podSelector": {"matchLabels": {"stead/program": "ingress"}}}]
+    c.policy("db", ingress=[{"from": ingress, "ports": [{"port": "http"}]}], egress=[{"to": ingress}])
+    assert allowed(third, c.db) and dropped(third, c.db, 81) and dropped(second, c.db) and dropped(c.web, c.db)
+    assert allowed(c.db, third) and dropped(c.db, second)
 
 
 @pytest.mark.slow

@@ -15,8 +15,45 @@ static void *parse_pod(void *ctx, const struct json *json)
     return pod;
 }
 
+static void forget_programs(struct cluster *c)
+{
+    while (c->n_programs) {
+        struct program *p = &c->programs[--c->n_programs];
+        free(p->labels);
+        buf_deinit(&p->hosts);
+    }
+}
+
+/* What is not an address is left out, and so is allowed nothing. */
+static void add_program(struct cluster *c, struct slice name, struct slice addresses)
+{
+    cleanup_free char *list = xasprintf("%.*s", SLICE_ARG(addresses));
+    struct program *p = &c->programs[c->n_programs++];
+    struct ip ip;
+
+    *p = (struct program){xasprintf(PROGRAM_KEY "%.*s,", SLICE_ARG(name)), {.max = SIZE_MAX}};
+    for (char *rest = list, *item; (item = strsep(&rest, ", \n"));)
+        if (ip_parse(slice_str(item), &ip) == 0)
+            buf_append(&p->hosts, &ip, sizeof ip);
+}
+
+static void read_programs(struct cluster *c, const struct json *annotations)
+{
+    const struct slice prefix = SLICE_LIT("programs.stead/");
+
+    forget_programs(c);
+    json_each (it, annotations)
+        if (slice_starts(it->key, prefix) && it->kind == JSON_STR && it->text.n &&
+            c->n_programs < PROGRAMS_MAX)
+            add_program(c, slice_skip(it->key, prefix.n), it->text);
+}
+
 static void *parse_namespace(void *ctx, const struct json *json)
 {
+    const struct json *metadata = json_get(json, "metadata");
+
+    if (slice_eq_str(json_get_str(metadata, "name"), SYSTEM_NAMESPACE))
+        read_programs(ctx, json_get(metadata, "annotations"));
     return labels_parse(json);
 }
 
@@ -25,7 +62,7 @@ void cluster_init(struct cluster *c, const char *node)
     *c = (struct cluster){.node = node,
                           .policies = {parse_policy, policy_free, c},
                           .pods = {parse_pod, pod_free, c},
-                          .namespaces = {parse_namespace, free}};
+                          .namespaces = {parse_namespace, free, c}};
 }
 
 void cluster_deinit(struct cluster *c)
@@ -33,6 +70,19 @@ void cluster_deinit(struct cluster *c)
     kube_store_deinit(&c->policies);
     kube_store_deinit(&c->pods);
     kube_store_deinit(&c->namespaces);
-    for (enum family f = V4; f < FAMILIES; f++)
-        buf_deinit(&c->others[f]);
+    cni_leases_deinit(&c->leases);
+    forget_programs(c);
+    free(take_ptr(&c->nodes));
+    c->n_nodes = 0;
+}
+
+const struct pod *cluster_find_pod(const struct cluster *c, struct slice id)
+{
+    const uint8_t *slash = id.n ? memrchr(id.p, '/', id.n) : NULL;
+
+    if (!slash)
+        return NULL;
+    const struct slice key = slice_of(id.p, (size_t)(slash - id.p));
+    const struct pod *pod = map_get(&c->pods.objects.map, key);
+    return pod && slice_eq_str(slice_skip(id, key.n + 1), pod->uid) ? pod : NULL;
 }

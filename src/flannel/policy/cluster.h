@@ -1,20 +1,48 @@
-/* cluster: all that a host's ruleset depends on. The module is pure. */
+/*
+ * cluster: all that a host's ruleset depends on. The module is pure.
+ *
+ * Programs that run on the hosts themselves are listed in annotations of the namespace kube-system,
+ * as in programs.stead/ingress: "10.0.0.1,10.0.0.2". Each counts as a pod of that namespace with a
+ * label such as stead/program=ingress, but only for a selector that asks for this label.
+ */
 #ifndef FLANNEL_POLICY_CLUSTER_H
 #define FLANNEL_POLICY_CLUSTER_H
 
+#include "flannel/policy/cni_leases.h"
 #include "flannel/policy/policy.h"
 #include "kube/store.h"
+
+#define SYSTEM_NAMESPACE "kube-system"
+#define PROGRAM_KEY      ",stead/program=" /* It has the form that labels_get takes. */
+#define PROGRAMS_MAX     16                /* A fleet lists three. */
+
+/* A host of the network, which may be this one. */
+struct node {
+    struct ip address[FAMILIES];
+    struct ip tunnel[FAMILIES]; /* Its packets to the pods of other hosts come from this address. */
+};
+
+struct program {
+    char *labels;
+    struct buf hosts; /* It is an array of struct ip. */
+};
 
 struct cluster {
     const char *node;
     struct kube_store policies, pods, namespaces; /* A namespace is kept as its labels. */
     struct cidr subnet[FAMILIES];
-    struct buf others[FAMILIES]; /* The addresses of pods that are not Kubernetes', as in a set. */
-    bool urgent;                 /* It is set when a policy arrives, or a pod of this host. */
+    struct cni_leases leases;
+    struct node *nodes;
+    size_t n_nodes;
+    struct program programs[PROGRAMS_MAX];
+    size_t n_programs;
+    bool urgent; /* It is set when a policy arrives, or a pod of this host. */
 };
 
 /* The cluster must not move afterwards. node is borrowed. */
 void cluster_init(struct cluster *c, const char *node);
 void cluster_deinit(struct cluster *c);
+/* Returns the pod that "NAMESPACE/NAME/UID" names, or NULL. */
+const struct pod *cluster_find_pod(const struct cluster *c, struct slice id);
 
 #endif

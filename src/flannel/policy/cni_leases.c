@@ -7,8 +7,9 @@
 
 #define FILE_MAX ((size_t)1 << 20) /* Both files have some hundred bytes. */
 
-/* Returns 1 for the lease of a pod outside Kubernetes, 0 for another, or a negative code. */
-static int is_of_other(const char *dir, const char *lease)
+/* Returns 1 and sets *ret_pod as in struct cni_lease, 0 if the pod is unknown, or a negative code.
+ */
+static int find_pod(const char *dir, const char *lease, char **ret_pod)
 {
     __attribute__((cleanup(arena_deinit))) struct arena a = {.max = 16 * FILE_MAX};
     cleanup_buf struct buf owner = {.max = FILE_MAX}, saved = {.max = FILE_MAX};
@@ -24,7 +25,11 @@ static int is_of_other(const char *dir, const char *lease)
     cleanup_free char *further = xasprintf("%s:%s", path, ifname ? ifname + 1 : "");
     r = file_read(AT_FDCWD, access(further, F_OK) == 0 ? further : path, &saved)
             ?: json_parse(&a, buf_slice(&saved), &delegate, NULL);
-    return r < 0 ? r : !json_get_bool(delegate, "kubernetes", false);
+    if (r < 0)
+        return r;
+    const struct slice pod = json_get_str(delegate, "flannelPod");
+    *ret_pod = pod.n ? xasprintf("%.*s", SLICE_ARG(pod)) : NULL;
+    return pod.n || !json_get_bool(delegate, "kubernetes", false);
 }
 
 static int is_fatal(const char *path, int code)
@@ -32,7 +37,7 @@ static int is_fatal(const char *path, int code)
     return code != ENOENT && code != ENOTDIR;
 }
 
-int cni_leases_of_others(const char *dir, struct buf out[static FAMILIES], struct err *e)
+int cni_leases_read(const char *dir, struct cni_leases *out, struct err *e)
 {
     cleanup_free char *pattern = xasprintf("%s/networks/*/*", dir);
     __attribute__((cleanup(globfree))) glob_t found = {0};
@@ -41,18 +46,36 @@ int cni_leases_of_others(const char *dir, struct buf out[static FAMILIES], struc
 
     if (outcome != 0 && outcome != GLOB_NOMATCH)
         return err_set(e, errno ? -errno : -EIO, "list %s", pattern);
+    out->v = xcalloc(found.gl_pathc + 1, sizeof *out->v);
     for (size_t i = 0; i < found.gl_pathc; i++) {
-        const char *lease = found.gl_pathv[i];
-        struct ip ip;
+        const char *path = found.gl_pathv[i];
+        struct cni_lease *lease = &out->v[out->n];
 
-        if (ip_parse(slice_str(strrchr(lease, '/') + 1), &ip) < 0)
+        if (ip_parse(slice_str(strrchr(path, '/') + 1), &lease->ip) < 0)
             continue;
-        const int other = is_of_other(dir, lease);
-        if (other > 0)
-            buf_append(&out[ip.family == AF_INET ? V4 : V6], ip.b, ip_len(&ip));
+        const int known = find_pod(dir, path, &lease->pod);
+        out->n += known > 0;
         /* Without a file the pod has just ended, or is on another network. */
-        if (other < 0 && other != -ENOENT)
-            r = err_set(e, other, "find the pod of %s", lease);
+        if (known < 0 && known != -ENOENT)
+            r = err_set(e, known, "find the pod of %s", path);
     }
     return r;
+}
+
+bool cni_leases_equal(const struct cni_leases *a, const struct cni_leases *b)
+{
+    bool equal = a->n == b->n;
+
+    for (size_t i = 0; equal && i < a->n; i++)
+        equal =
+            ip_eq(&a->v[i].ip, &b->v[i].ip) && strcmp(a->v[i].pod ?: "", b->v[i].pod ?: "") == 0;
+    return equal;
+}
+
+void cni_leases_deinit(struct cni_leases *leases)
+{
+    for (size_t i = 0; i < leases->n; i++)
+        free(leases->v[i].pod);
+    free(leases->v);
+    *leases = (struct cni_leases){0};
 }

@@ -3,15 +3,15 @@
 #include <netinet/in.h>
 
 /* The host's name server stands for the pods of CoreDNS, as kubeadm makes them. */
-#define DNS_NAMESPACE "kube-system"
-#define DNS_LABELS    ",k8s-app=kube-dns,"
-#define DNS_PORTS     ",dns/UDP=53,dns-tcp/TCP=53,"
-#define DNS_PORT      53
+#define DNS_LABELS ",k8s-app=kube-dns,"
+#define DNS_PORTS  ",dns/UDP=53,dns-tcp/TCP=53,"
+#define DNS_PORT   53
 
 /* A pod with its address of one family. */
 struct endpoint {
     const struct pod *pod;
     const struct ip *ip;
+    bool is_leased; /* The address is from this host's CNI plugin, and not from the API. */
     const char *namespace_labels; /* NULL while the namespace has not arrived. */
     size_t namespace_end;         /* In `all`, the index of the next namespace's first endpoint. */
 };
@@ -26,7 +26,8 @@ struct compiler {
     struct ruleset *out;
     const struct policy **policies; /* They are ordered by name, and end with NULL. */
     bool hold[DIRECTIONS], any_isolated[DIRECTIONS];
-    /* These are of one family. Each has room for all pods, and the last three are scratch space. */
+    /* These are of one family. Each has room for all pods and leases, and the last three are
+     * scratch space. */
     struct endpoints all, local, selected, peers, group;
     struct key_tree matches; /* The results of match_peer in this family. */
 };
@@ -41,7 +42,7 @@ static int by_address(const void *a, const void *b)
     const struct endpoint *x = a, *y = b;
     const struct pod *p = x->pod, *q = y->pod;
 
-    return ip_cmp(x->ip, y->ip) ?: p->deleted - q->deleted ?: p->starting - q->starting ?: strcmp(q->started, p->started) ?: strcmp(p->namespace, q->namespace) ?: strcmp(p->labels, q->labels);
+    return ip_cmp(x->ip, y->ip) ?: y->is_leased - x->is_leased ?: p->deleted - q->deleted ?: p->starting - q->starting ?: strcmp(q->started, p->started) ?: strcmp(p->namespace, q->namespace) ?: strcmp(p->labels, q->labels);
 }
 
 static int by_namespace(const void *a, const void *b)
@@ -60,6 +61,14 @@ static bool is_local(const struct cluster *c, const struct pod *p)
     return p->local;
 }
 
+static bool has_lease(const struct cluster *c, const struct pod *p)
+{
+    for (size_t i = 0; i < c->leases.n; i++)
+        if (cluster_find_pod(c, slice_str(c->leases.v[i].pod)) == p)
+            return true;
+    return false;
+}
+
 static void find_endpoints(struct compiler *c, enum family f)
 {
     struct endpoint *v = c->all.v;
@@ -69,6 +78,12 @@ static void find_endpoints(struct compiler *c, enum family f)
         const struct pod *pod = it->value;
         if (pod->ip[f].family)
             v[n++] = (struct endpoint){pod, &pod->ip[f]};
+    }
+    for (size_t i = 0; i < c->cluster->leases.n; i++) {
+        const struct cni_lease *lease = &c->cluster->leases.v[i];
+        const struct pod *pod = cluster_find_pod(c->cluster, slice_str(lease->pod));
+        if (pod && lease->ip.family == family_af(f))
+            v[n++] = (struct endpoint){pod, &lease->ip, .is_leased = true};
     }
     qsort(v, n, sizeof *v, by_address);
     c->all.n = c->local.n = 0;
@@ -83,7 +98,7 @@ static void find_endpoints(struct compiler *c, enum family f)
         v[i].namespace_end = last ? i + 1 : v[i + 1].namespace_end;
         v[i].namespace_labels = last ? kube_store_get(&c->cluster->namespaces, "", namespace)
                                      : v[i + 1].namespace_labels;
-        if (is_local(c->cluster, v[i].pod))
+        if (v[i].is_leased || is_local(c->cluster, v[i].pod))
             c->local.v[c->local.n++] = v[i];
     }
 }
@@ -205,13 +220,94 @@ static void allow_peer(struct compiler *c, const struct policy *p, const struct 
     }
 }
 
+static void add_address(struct buf *set, const struct ip *ip, enum family f)
+{
+    if (ip->family == family_af(f))
+        buf_append(set, ip->b, ip_len(ip));
+}
+
+static bool is_in_range(const struct policy_peer *peer, const struct ip *ip)
+{
+    return ip->family == peer->first.family && ip_cmp(&peer->first, ip) <= 0 &&
+           ip_cmp(ip, &peer->last) <= 0;
+}
+
+/* A range that has a host's address also has the address from which that host reaches pods. */
+static void add_tunnels(const struct cluster *c, const struct policy_peer *peer, enum family f,
+                        struct buf *set)
+{
+    for (const struct node *n = c->nodes; n < c->nodes + c->n_nodes; n++)
+        if (is_in_range(peer, &n->address[f]) && !is_in_range(peer, &n->tunnel[f]))
+            add_address(set, &n->tunnel[f], f);
+}
+
+static bool asks_for_program(const struct selector *s)
+{
+    for (; s; s = s->next)
+        if (!s->negated && strcmp(s->key, PROGRAM_KEY) == 0)
+            return true;
+    return false;
+}
+
+static bool runs_on(const struct program *program, const struct node *node)
+{
+    const struct ip *hosts = (const void *)program->hosts.p;
+
+    for (size_t i = 0; i < program->hosts.n / sizeof *hosts; i++)
+        if (ip_eq(&hosts[i], &node->address[V4]) || ip_eq(&hosts[i], &node->address[V6]))
+            return true;
+    return false;
+}
+
+static void add_programs(const struct cluster *c, const struct policy *p,
+                         const struct policy_peer *peer, enum family f, struct buf *set)
+{
+    const char *labels = kube_store_get(&c->namespaces, "", SYSTEM_NAMESPACE);
+
+    if (!asks_for_program(peer->pods) || !has_namespace(p, peer, SYSTEM_NAMESPACE, labels))
+        return;
+    for (const struct node *n = c->nodes; n < c->nodes + c->n_nodes; n++) {
+        bool selected = false;
+        for (const struct program *it = c->programs; it < c->programs + c->n_programs; it++)
+            selected |= selector_matches(peer->pods, it->labels) && runs_on(it, n);
+        if (!selected)
+            continue;
+        add_address(set, &n->address[f], f);
+        add_address(set, &n->tunnel[f], f);
+    }
+}
+
+/* A host has no named ports, so a name counts only if it is the port of a pod here. */
+static void allow_hosts(struct compiler *c, const struct policy *p, const struct policy_peer *peer,
+                        const struct policy_port *port, struct rule rule)
+{
+    cleanup_buf struct buf set = {.max = SIZE_MAX};
+
+    if (peer->first.family && rule.direction == INGRESS)
+        add_tunnels(c->cluster, peer, rule.family, &set);
+    add_programs(c->cluster, p, peer, rule.family, &set);
+    if (!set.n)
+        return;
+    rule.peer = ruleset_match(c->out, rule.family, buf_slice(&set));
+    for (; port && ruleset_has_room(c->out); port = port->next) {
+        rule.protocol = port->protocol;
+        rule.first_port = port->first;
+        rule.last_port = port->last;
+        if (!port->name)
+            ruleset_add(c->out, rule, p->name);
+        else if (rule.direction == INGRESS)
+            allow_named_port(c, p, port->name, rule);
+    }
+}
+
 static void allow_dns(struct compiler *c, const struct policy *p, const struct policy_peer *peer,
                       const struct policy_port *port, struct rule rule)
 {
     static const uint8_t protocols[] = {IPPROTO_UDP, IPPROTO_TCP};
-    const char *labels = kube_store_get(&c->cluster->namespaces, "", DNS_NAMESPACE);
+    const char *labels = kube_store_get(&c->cluster->namespaces, "", SYSTEM_NAMESPACE);
 
-    if (!has_namespace(p, peer, DNS_NAMESPACE, labels) || !selector_matches(peer->pods, DNS_LABELS))
+    if (!has_namespace(p, peer, SYSTEM_NAMESPACE, labels) ||
+        !selector_matches(peer->pods, DNS_LABELS))
         return;
     rule.to_host = true;
     rule.peer = (struct match){0, peer->first, peer->last};
@@ -244,6 +340,7 @@ static void allow(struct compiler *c, const struct policy *p, struct rule rule)
             if (peer->first.family && peer->first.family != family_af(rule.family))
                 continue;
             allow_peer(c, p, peer, r->ports, rule);
+            allow_hosts(c, p, peer, r->ports, rule);
             if (rule.direction == EGRESS)
                 allow_dns(c, p, peer, r->ports, rule);
         }
@@ -289,14 +386,18 @@ static void drop_network(struct compiler *c, const struct cidr *network, struct 
 
 static void hold_unknown(struct compiler *c, struct rule rule)
 {
-    const struct slice others = buf_slice(&c->cluster->others[rule.family]);
+    const struct cni_leases *leases = &c->cluster->leases;
+    cleanup_buf struct buf others = {.max = SIZE_MAX};
 
+    for (size_t i = 0; i < leases->n; i++)
+        if (!leases->v[i].pod)
+            add_address(&others, &leases->v[i].ip, rule.family);
     if (c->local.n) {
         rule.pod = match_of(c, rule.family, &c->local);
         ruleset_add(c->out, rule, "known pods");
     }
     if (others.n) {
-        rule.pod = ruleset_match(c->out, rule.family, others);
+        rule.pod = ruleset_match(c->out, rule.family, buf_slice(&others));
         ruleset_add(c->out, rule, "pods outside Kubernetes");
     }
     drop_network(c, &c->cluster->subnet[rule.family], rule, "an isolated pod is starting");
@@ -327,13 +428,16 @@ static struct compile_counts survey(struct compiler *c)
         const struct pod *pod = it->value;
         bool isolated = false;
 
-        for (enum direction d = INGRESS; d < DIRECTIONS && is_local(c->cluster, pod); d++)
+        if (!is_local(c->cluster, pod))
+            continue;
+        const bool starting = pod->starting && !has_lease(c->cluster, pod);
+        for (enum direction d = INGRESS; d < DIRECTIONS; d++)
             if (is_isolated(c, d, pod)) {
                 isolated = c->any_isolated[d] = true;
-                c->hold[d] |= pod->local && pod->starting;
+                c->hold[d] |= pod->local && starting;
             }
         counts.isolated += isolated;
-        counts.starting += isolated && pod->starting;
+        counts.starting += isolated && starting;
     }
     return counts;
 }
@@ -357,7 +461,8 @@ struct compile_counts cluster_compile(const struct cluster *cluster, struct rule
     qsort(policies, n, sizeof(struct policy *), by_name);
     const struct compile_counts counts = survey(&c);
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        lists[i]->v = xmalloc((cluster->pods.objects.map.n + 1) * sizeof(struct endpoint));
+        lists[i]->v = xmalloc((cluster->pods.objects.map.n + cluster->leases.n + 1) *
+                              sizeof(struct endpoint));
     for (enum family f = V4; f < FAMILIES && counts.isolated; f++) {
         find_endpoints(&c, f);
         compile_chain(&c, f, INGRESS);

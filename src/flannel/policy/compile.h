@@ -1,7 +1,8 @@
 /*
  * compile: turns a cluster's policies into the ruleset of one host. The module is pure.
  *
- * A pod runs before its address reaches the API server. So while an isolated pod of this host is
+ * A pod runs before its address reaches the API server. stead's CNI plugin records the address and
+ * waits for the rules, but another plugin does neither. So while an isolated pod of this host is
  * starting, the addresses of the subnet that are not known to be another pod's are held closed.
  */
 #ifndef FLANNEL_POLICY_COMPILE_H

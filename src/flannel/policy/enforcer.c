@@ -3,7 +3,6 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/version.h"
-#include "flannel/policy/cni_leases.h"
 
 /* Other hosts' pods may change all the time. So after an update it rests this many times as long,
  * but not so long that people notice. */
@@ -95,18 +94,22 @@ static bool has_starting_pod(const struct cluster *c)
 static void read_host(struct enforcer *n, struct err *e)
 {
     struct cluster *c = &n->cluster;
-    struct buf others[FAMILIES] = {{.max = SIZE_MAX}, {.max = SIZE_MAX}};
+    struct cni_leases leases = {0};
 
-    if (has_starting_pod(c))
-        (void)cni_leases_of_others(n->host->options->policy_cni_dir, others, e);
+    if (n->leases_are_due || has_starting_pod(c)) {
+        /* Without a policy, no pods are followed and no addresses matter. */
+        if (c->pods.listed)
+            (void)cni_leases_read(n->host->options->policy_cni_dir, &leases, e);
+        n->changed |= !cni_leases_equal(&leases, &c->leases);
+        cni_leases_deinit(&c->leases);
+        c->leases = leases;
+        n->leases_are_due = !c->pods.listed;
+    }
     for (enum family f = V4; f < FAMILIES; f++) {
         const struct cidr subnet = holds_subnet(n->host) ? n->host->self.subnet[f] : c->subnet[f];
 
-        n->changed |= !cidr_eq(&subnet, &c->subnet[f]) ||
-                      !slice_eq(buf_slice(&others[f]), buf_slice(&c->others[f]));
+        n->changed |= !cidr_eq(&subnet, &c->subnet[f]);
         c->subnet[f] = subnet;
-        buf_deinit(&c->others[f]);
-        c->others[f] = others[f];
     }
 }
 
@@ -146,6 +149,7 @@ static void update(uv_timer_t *timer)
 
     uv_update_time(timer->loop);
     const uint64_t began_ms = uv_now(timer->loop);
+    n->leases_are_due |= n->cluster.urgent || began_ms >= n->check_at_ms;
     n->cluster.urgent = false;
     if (follow_pods(n))
         enforce(n, &e);
@@ -166,6 +170,70 @@ static void update(uv_timer_t *timer)
                    0);
 }
 
+static void update_for_plugins(struct attach *attach)
+{
+    struct enforcer *n = container_of(attach, struct enforcer, attach);
+
+    n->leases_are_due = true;
+    update(&n->timer);
+}
+
+static const char *obstacle_of(struct attach *attach, struct slice id)
+{
+    const struct enforcer *n = container_of(attach, struct enforcer, attach);
+    const struct cluster *c = &n->cluster;
+
+    /* A list that is out of date may lack the very policy that isolates this pod. */
+    if (!n->policies.current || !c->policies.listed)
+        return n->policies.failure.code ? n->policies.failure.msg
+                                        : "flanneld is listing the policies";
+    if (c->policies.objects.map.n == 0)
+        return NULL;
+    if (!c->namespaces.listed || !cluster_find_pod(c, id))
+        return n->pods.failure.code ? n->pods.failure.msg : "flanneld has not heard of the pod";
+    return n->filter.installed || !n->filter.wanted.n ? NULL : n->problem.msg;
+}
+
+static struct node node_of(const struct lease *lease)
+{
+    struct node node = {0};
+
+    for (enum family f = V4; f < FAMILIES; f++) {
+        node.address[f] = lease->public_ip[f];
+        node.tunnel[f] = lease->subnet[f].ip;
+    }
+    return node;
+}
+
+static bool node_equal(const struct node *a, const struct node *b)
+{
+    bool equal = true;
+
+    for (enum family f = V4; f < FAMILIES; f++)
+        equal &= ip_eq(&a->address[f], &b->address[f]) && ip_eq(&a->tunnel[f], &b->tunnel[f]);
+    return equal;
+}
+
+void enforcer_set_peers(struct enforcer *n, const struct peers *peers)
+{
+    struct cluster *c = &n->cluster;
+
+    if (!n->host)
+        return;
+    struct node *nodes = xcalloc(peers->n + 1, sizeof *nodes);
+    bool changed = c->n_nodes != peers->n + 1;
+    for (size_t i = 0; i <= peers->n; i++) {
+        nodes[i] = node_of(i < peers->n ? &peers->v[i]->lease : &n->host->self);
+        changed = changed || !node_equal(&nodes[i], &c->nodes[i]);
+    }
+    free(c->nodes);
+    c->nodes = nodes;
+    c->n_nodes = peers->n + 1;
+    n->changed |= changed;
+    if (changed)
+        schedule(n);
+}
+
 int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[static FAMILIES],
                    struct err *e)
 {
@@ -178,19 +246,30 @@ int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[
                                "run `nft delete table inet " FILTER_TABLE "`");
         return 0;
     }
-    *n = (struct enforcer){.host = h, .filter.fd = -1};
+    *n = (struct enforcer){.host = h, .filter.fd = -1, .attach = {update_for_plugins, obstacle_of}};
     cluster_init(&n->cluster, h->options->policy_node);
     memcpy(n->cluster.subnet, subnet, sizeof n->cluster.subnet);
     uv_timer_init(h->loop, &n->timer);
     n->timer.data = n;
     const int r = watch(n, &n->policies, &policies, 1);
-    return r < 0 ? err_say(e, r, "--network-policy-api: %s", n->policies.failure.msg) : 0;
+    if (r < 0)
+        return err_say(e, r, "--network-policy-api: %s", n->policies.failure.msg);
+    struct err why = {0};
+    h->has_policy_socket = attach_start(&n->attach, h->loop, h->options->subnet_file, &why) == 0;
+    if (!h->has_policy_socket)
+        log_warn(FLANNELD, "pods will not wait for their network policies",
+                 LOG_STR("error", why.msg));
+    return 0;
 }
 
 void enforcer_stop(struct enforcer *n)
 {
-    if (!take_ptr(&n->host))
+    const struct host *h = take_ptr(&n->host);
+
+    if (!h)
         return;
+    if (h->has_policy_socket)
+        attach_stop(&n->attach);
     kube_reflector_close(n->policies.reflector);
     kube_reflector_close(n->pods.reflector);
     uv_close((uv_handle_t *)&n->timer, NULL);

@@ -8,6 +8,7 @@
 #define FLANNEL_POLICY_ENFORCER_H
 
 #include "flannel/backend.h"
+#include "flannel/policy/attach.h"
 #include "flannel/policy/compile.h"
 #include "flannel/policy/filter.h"
 #include "kube/reflector.h"
@@ -25,10 +26,12 @@ struct enforcer {
     struct host *host; /* NULL unless it is running. */
     struct cluster cluster;
     struct filter filter;
+    struct attach attach;
     struct enforcer_watch policies, pods;
     struct compile_counts counts;
     uint64_t invalid; /* Policies that are not understood. */
     bool changed;     /* The cluster has changed since the ruleset was made. */
+    bool leases_are_due;
     uv_timer_t timer;
     uint64_t rest_until_ms, check_at_ms;
 };
@@ -37,7 +40,8 @@ struct enforcer {
  * Returns 0, or what is wrong with the flags. */
 int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[static FAMILIES],
                    struct err *e);
-/* These two do nothing unless it is running. */
+/* These three do nothing unless it is running. */
+void enforcer_set_peers(struct enforcer *n, const struct peers *peers);
 void enforcer_stop(struct enforcer *n);
 int enforcer_metrics(const struct enforcer *n, struct buf *out);
 

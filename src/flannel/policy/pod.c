@@ -1,5 +1,7 @@
 #include "flannel/policy/pod.h"
 
+#define MIRROR_ANNOTATION "kubernetes.io/config.mirror"
+
 char *member_copy(const struct json *object, const char *key)
 {
     const struct slice text = json_get_str(object, key);
@@ -71,9 +73,13 @@ struct pod *pod_parse(const struct json *json, const char *node)
     if (json_get_bool(spec, "hostNetwork", false) || slice_eq_str(phase, "Succeeded") ||
         slice_eq_str(phase, "Failed"))
         return NULL;
+    const struct json *annotations = json_get(metadata, "annotations");
     struct pod *p = xmalloc(sizeof *p);
     *p = (struct pod){.namespace = member_copy(metadata, "namespace"),
                       .labels = labels_parse(json),
+                      .uid = json_get(annotations, MIRROR_ANNOTATION)
+                                 ? member_copy(annotations, MIRROR_ANNOTATION)
+                                 : member_copy(metadata, "uid"),
                       .ports = read_ports(spec),
                       .started = member_copy(status, "startTime"),
                       .local = slice_eq_str(json_get_str(spec, "nodeName"), node),
@@ -94,6 +100,7 @@ void pod_free(void *pod)
         return;
     free(p->namespace);
     free(p->labels);
+    free(p->uid);
     free(p->ports);
     free(p->started);
     free(p);

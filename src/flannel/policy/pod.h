@@ -12,6 +12,8 @@
 
 struct pod {
     char *namespace, *labels;
+    char *uid; /* It is the one that kubelet uses, which for a static pod is not that of the object.
+                */
     char *ports;   /* The named ones, in the form of labels: ",http/TCP=8080,". */
     char *started; /* A time of RFC 3339 in UTC, or "". */
     struct ip ip[FAMILIES];

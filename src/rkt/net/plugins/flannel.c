@@ -11,11 +11,13 @@
 #include "net/subnet_env.h"
 #include "rkt/net/conf.h"
 #include "rkt/net/member.h"
+#include "rkt/net/plugins/flannel_policy.h"
 #include "rkt/net/plugins/plugin.h"
 
 #define DATA_DIR     "/var/lib/cni/flannel"
 #define FIRST_IFNAME "eth0"
 #define IFNAME_KEY   "flannelIfName" /* It tells our saved files from the original's. */
+#define POD_KEY      "flannelPod" /* It tells flanneld which pod of Kubernetes has the addresses. */
 
 static const char *text_or(struct plugin_call *c, const struct json *obj, const char *key,
                            const char *def)
@@ -123,12 +125,14 @@ static char *saved_path(struct plugin_call *c, const char *ifname)
                      first ? "" : ":", first ? "" : ifname);
 }
 
-static int save(struct plugin_call *c, const struct json *conf, struct err *e)
+static int save(struct plugin_call *c, const struct json *conf, const char *pod, struct err *e)
 {
     cleanup_free char *path = saved_path(c, c->env.ifname);
     struct json *marked = json_clone(&c->a, conf);
 
     json_set_cstr(marked, IFNAME_KEY, json_cstr(&c->a, c->env.ifname));
+    if (pod)
+        json_set_cstr(marked, POD_KEY, json_cstr(&c->a, pod));
     struct slice text = json_text(&c->a, marked);
     int r = file_make_dirs(AT_FDCWD, text_or(c, c->conf, "dataDir", DATA_DIR), 0700);
 
@@ -165,12 +169,16 @@ static int add(struct plugin_call *c, struct cni_result *result, struct err *e)
     if (r < 0)
         return r;
     const struct json *conf = make_delegate(c, &env);
+    const char *pod =
+        json_get_bool(given, "kubernetes", false) ? flannel_policy_pod(&c->a, c->env.args) : NULL;
     /* Nothing is saved for a delegate that is not installed, so that DEL has nothing to undo. */
     r = find_delegate(c, conf, program, e);
     if (r == 0)
-        r = save(c, conf, e);
+        r = save(c, conf, pod, e);
     if (r == 0)
         r = run_delegate(c, conf, &answer, e);
+    if (r == 0 && pod && env.has_policies)
+        r = flannel_policy_await(text_or(c, c->conf, "subnetFile", SUBNET_ENV_PATH), pod, e);
     return r < 0 ? r : cni_result_decode(&c->a, answer, result, e);
 }
 

@@ -5,7 +5,7 @@ dep_rkt_plugin = declare_dependency(link_with: lib_rkt_plugin, dependencies: dep
 
 rkt_plugins = {
   'bridge': files('bridge.c'),
-  'flannel': files('flannel.c'),
+  'flannel': files('flannel.c', 'flannel_policy.c'),
   'host-local': files('host_local.c'),
   'loopback': files('loopback.c'),
   'portmap': files('portmap.c'),

@@ -1,0 +1,31 @@
+/*
+ * attach: the socket at which the CNI plugin waits for a pod's rules (net/subnet_env.h).
+ *
+ * The plugin repeats its request, so nothing is kept for it here.
+ */
+#ifndef FLANNEL_POLICY_ATTACH_H
+#define FLANNEL_POLICY_ATTACH_H
+
+#include <uv.h>
+
+#include "base/err.h"
+#include "base/slice.h"
+
+/* Set the two functions. */
+struct attach {
+    /* It brings the kernel's rules up to date, once for each batch of requests. */
+    void (*update)(struct attach *s);
+    /* It returns NULL if the pod "NAMESPACE/NAME/UID" has its rules, and otherwise why not. */
+    const char *(*obstacle)(struct attach *s, struct slice pod);
+
+    uv_poll_t poll;
+    int fd;
+};
+
+/* Replaces the socket beside subnet_file, whose lock the caller holds. Returns 0 or a negated
+ * errno. */
+int attach_start(struct attach *s, uv_loop_t *loop, const char *subnet_file, struct err *e);
+/* Call it only after a successful start. The socket's file stays. */
+void attach_stop(struct attach *s);
+
+#endif
