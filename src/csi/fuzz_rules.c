@@ -16,9 +16,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (rq && secret_request_parse(&a, rq, &result, NULL) == 0)
         assert(json_get_str(result, "jwt").n && json_get_str(result, "path").n);
     if (json_parse(&a, slice_of(data, size), &object, NULL) == 0) {
-        if (secret_files(&a, object, &result, NULL) == 0)
+        if (secret_files(&a, object, &result, NULL) == 0) {
+            const struct slice pattern = json_get_str(object, "pattern");
+            (void)secret_add_url(&a, pattern.n ? arena_dup(&a, pattern.p, pattern.n) : "", result,
+                                 NULL);
             json_each (it, result)
                 assert(strcspn((const char *)it->key.p, "/") == it->key.n);
+        }
         if (local_volume_action(object, "n", "/d") != LOCAL_KEEP)
             assert(
                 !memchr(local_metadata(object, "name").p, '/', local_metadata(object, "name").n));

@@ -10,10 +10,11 @@
 #include "csi/tmpfs.h"
 #include "io/server.h"
 
-#define REGISTRY          "%s/plugins_registry/"
-#define SOCKET            SECRET_DRIVER ".sock"
-#define REGISTER_AGAIN_MS 3000
-#define RESUME_STEP_MS    5 /* Volumes that resume one by one need few threads. */
+#define REGISTRY           "%s/plugins_registry/"
+#define SOCKET             SECRET_DRIVER ".sock"
+#define REGISTER_AGAIN_MS  3000
+#define RESUME_STEP_MS     5 /* Volumes that resume one by one need few threads. */
+#define VOLUME_MOUNT_GROUP 6 /* With this capability, kubelet sends the pod's fsGroup. */
 
 /* kubelet takes this status as final, shows the message as an event of the pod, and tries again. */
 static void reply(struct grpc_call *c, int result, const struct err *e)
@@ -72,7 +73,15 @@ static void on_node_info(struct grpc_call *c, const ProtobufCMessage *msg, struc
 
 static void on_capabilities(struct grpc_call *c, const ProtobufCMessage *msg, struct slice raw)
 {
-    reply(c, 0, NULL);
+    Csi__NodeCapabilities all = CSI__NODE_CAPABILITIES__INIT;
+    Csi__NodeCapabilities__Item item = CSI__NODE_CAPABILITIES__ITEM__INIT;
+    Csi__NodeCapabilities__Rpc rpc = CSI__NODE_CAPABILITIES__RPC__INIT;
+
+    rpc.type = VOLUME_MOUNT_GROUP;
+    item.rpc = &rpc;
+    all.items = (Csi__NodeCapabilities__Item *[]){&item};
+    all.n_items = 1;
+    grpc_call_reply(c, &all.base);
 }
 
 static int check_volume(const char *id, const char *target, struct err *e)

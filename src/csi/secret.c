@@ -79,9 +79,12 @@ static int install(struct volume *v, int i, const struct json *response, bool ve
                         json_get_bool(response, "renewable", false));
     }
     int r = secret_files(v->arena, versioned ? json_get(data, "data") : data, &files, e);
+    if (r == 0 && *s->url)
+        r = secret_add_url(v->arena, s->url, files, e);
     r = r ?: secret_state_save(&next, e);
     if (r == 0)
-        r = v->mounted ? tmpfs_update(s->target, files, e) : tmpfs_create(s->target, files, e);
+        r = v->mounted ? tmpfs_update(s->target, files, &s->access, e)
+                       : tmpfs_create(s->target, files, &s->access, e);
     if (r < 0)
         return r;
     *s = next;

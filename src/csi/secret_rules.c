@@ -2,6 +2,7 @@
 
 #include <limits.h>
 
+#include "base/percent.h"
 #include "vault-client/vault_path.h"
 
 #define FROM_KUBELET   "csi.storage.k8s.io/"
@@ -23,15 +24,56 @@ static const char *attribute(const Csi__PublishRequest *rq, const char *key, con
     return otherwise;
 }
 
+static bool is_attribute(const char *key)
+{
+    static const char *const known[] = {"path", "role", "mode", "owner", "url"};
+
+    for (size_t i = 0; i < ARRAY_LEN(known); i++)
+        if (strcmp(key, known[i]) == 0)
+            return true;
+    return false;
+}
+
+static bool parse_number(const char *text, int base, int64_t max, int64_t *ret)
+{
+    char *end = NULL;
+
+    *ret = strtoll(text, &end, base);
+    return *text >= '0' && *text <= '9' && !*end && *ret <= max;
+}
+
+static int parse_access(struct arena *a, const Csi__PublishRequest *rq, struct json *out,
+                        struct err *e)
+{
+    const Csi__Mount *mount = rq->capability ? rq->capability->mount : NULL;
+    const char *mode_text = attribute(rq, "mode", NULL);
+    int64_t mode = SECRET_DEFAULT_MODE, owner = 0, group = 0;
+
+    /* A Secret's defaultMode is often given in decimal, so only the leading zero makes it clear. */
+    if (mode_text && (*mode_text != '0' || !parse_number(mode_text, 8, 0777, &mode)))
+        return err_say(e, ERR_CONFIG,
+                       "volumeAttributes: mode must be an octal string such as \"0440\"");
+    if (!parse_number(attribute(rq, "owner", "0"), 10, INT32_MAX, &owner))
+        return err_say(e, ERR_CONFIG, "volumeAttributes: owner must be the number of a user");
+    if (mount && *mount->group && !parse_number(mount->group, 10, INT32_MAX, &group))
+        return err_say(e, ERR_CONFIG, "fsGroup must be the number of a group");
+    json_set_cstr(out, "mode", json_i64(a, mode));
+    json_set_cstr(out, "owner", json_i64(a, owner));
+    json_set_cstr(out, "group", json_i64(a, group));
+    return 0;
+}
+
 static int check_options(const Csi__PublishRequest *rq, struct err *e)
 {
     for (size_t i = 0; i < rq->n_attributes; i++) {
         const Csi__Pair *it = rq->attributes[i];
         if (slice_starts(slice_str(it->key), SLICE_LIT(FROM_KUBELET)))
             continue;
-        if (strcmp(it->key, "path") != 0 && strcmp(it->key, "role") != 0)
-            return err_say(e, ERR_CONFIG,
-                           "volumeAttributes: unknown key '%.64s'; expected path or role", it->key);
+        if (!is_attribute(it->key))
+            return err_say(
+                e, ERR_CONFIG,
+                "volumeAttributes: unknown key '%.64s'; expected path, role, mode, owner or url",
+                it->key);
         if (!*it->value || strlen(it->value) > ATTRIBUTE_MAX)
             return err_say(e, ERR_CONFIG, "volumeAttributes: %s must have 1 to %d bytes", it->key,
                            ATTRIBUTE_MAX);
@@ -71,7 +113,8 @@ int secret_request_parse(struct arena *a, const Csi__PublishRequest *rq, struct 
     json_set_cstr(*ret, "pod",
                   json_fmt(a, "%s/%s", attribute(rq, FROM_KUBELET "pod.namespace", ""),
                            attribute(rq, FROM_KUBELET "pod.name", "")));
-    return 0;
+    json_set_cstr(*ret, "url", json_cstr(a, attribute(rq, "url", "")));
+    return parse_access(a, rq, *ret, e);
 }
 
 int secret_files(struct arena *a, const struct json *data, struct json **ret, struct err *e)
@@ -95,6 +138,37 @@ int secret_files(struct arena *a, const struct json *data, struct json **ret, st
     if (bytes > SECRET_BYTES_MAX || arena_failed(a))
         return err_say(e, ERR_LIMIT, "the secret is larger than %d MiB", SECRET_BYTES_MAX >> 20);
     return 0;
+}
+
+int secret_add_url(struct arena *a, const char *pattern, struct json *files, struct err *e)
+{
+    cleanup_buf struct buf url = {.max = SECRET_BYTES_MAX};
+    const char *rest = pattern;
+    int r = 0;
+
+    if (json_get(files, SECRET_URL_FILE))
+        return err_say(e, ERR_CONFIG, "volumeAttributes: url would hide the secret's own key url");
+    for (const char *start; r == 0 && (start = strstr(rest, "$("));) {
+        const struct slice key = slice_of(start + 2, strcspn(start + 2, ")"));
+        const struct json *value = key.p[key.n] ? json_get_slice(files, key) : NULL;
+        if (!value) {
+            r = err_say(e, ERR_CONFIG,
+                        "volumeAttributes: url has a $(KEY) that is no key of the secret");
+            break;
+        }
+        if (buf_append(&url, rest, (size_t)(start - rest)) < 0 ||
+            percent_encode(&url, value->text, "") < 0)
+            r = -ENOBUFS;
+        rest = (const char *)key.p + key.n + 1;
+    }
+    r = r ?: buf_append_str(&url, rest);
+    if (r == 0)
+        json_set_cstr(files, SECRET_URL_FILE,
+                      json_str(a, slice_of(arena_dup(a, url.p, url.n), url.n)));
+    buf_wipe(&url);
+    if (r == -ENOBUFS || arena_failed(a))
+        return err_say(e, ERR_LIMIT, "the url is larger than %d MiB", SECRET_BYTES_MAX >> 20);
+    return r;
 }
 
 static int64_t to_ms(int64_t duration_s)

@@ -9,19 +9,32 @@
 #include "csi.pb-c.h"
 #include "wire/json/json.h"
 
-#define SECRET_DRIVER    "vault.stead"
-#define SECRET_BYTES_MAX (1 << 20) /* Kubernetes allows its own Secrets as much. */
-#define SECRET_KEYS_MAX  1024      /* Each file takes a page of the node's memory. */
-#define LEASE_NEVER      INT64_MAX
+#define SECRET_DRIVER       "vault.stead"
+#define SECRET_BYTES_MAX    (1 << 20) /* Kubernetes allows its own Secrets as much. */
+#define SECRET_KEYS_MAX     1024      /* Each file takes a page of the node's memory. */
+#define LEASE_NEVER         INT64_MAX
+#define SECRET_DEFAULT_MODE 0444
+#define SECRET_URL_FILE     "url"
+
+/* Each file of a volume has these. */
+struct file_access {
+    mode_t mode;
+    uid_t owner;
+    gid_t group;
+};
 
 /* Whether it can name a file. Names that begin with ".." are reserved for the atomic swap. */
 bool secret_name_is_valid(struct slice name);
-/* Gives an object with target, path, role, jwt and pod. Returns 0 or ERR_CONFIG. */
+/* Gives an object with target, path, role, jwt, pod, url, mode, owner and group. Returns 0 or
+ * ERR_CONFIG. */
 int secret_request_parse(struct arena *a, const Csi__PublishRequest *rq, struct json **ret,
                          struct err *e);
 /* Gives an object with the content of each file, from the data of a secret. A value that is not a
  * string becomes JSON, and each key is followed by a NUL. Returns 0, ERR_CONFIG or ERR_LIMIT. */
 int secret_files(struct arena *a, const struct json *data, struct json **ret, struct err *e);
+/* Adds the file SECRET_URL_FILE to those. It is the pattern, in which each $(KEY) is replaced by
+ * that file's content, percent-encoded. Returns 0, ERR_CONFIG or ERR_LIMIT. */
+int secret_add_url(struct arena *a, const char *pattern, struct json *files, struct err *e);
 
 /* The lifetime of a token or of a dynamic secret. */
 struct lease {

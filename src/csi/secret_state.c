@@ -75,6 +75,10 @@ int secret_state_load(const char *state_dir, const char *id, struct arena *a,
                                  text_of(a, request, "role"),
                                  text_of(a, request, "jwt"),
                                  text_of(a, request, "pod"),
+                                 text_of(a, request, "url"),
+                                 {(mode_t)json_get_i64(request, "mode", SECRET_DEFAULT_MODE),
+                                  (uid_t)json_get_i64(request, "owner", 0),
+                                  (gid_t)json_get_i64(request, "group", 0)},
                                  .current = -1};
     json_each (it, logins) {
         if (ret->n_logins == LOGINS_MAX)

@@ -20,7 +20,8 @@ struct login {
 };
 
 struct secret_state {
-    const char *dir, *target, *path, *role, *jwt, *pod;
+    const char *dir, *target, *path, *role, *jwt, *pod, *url;
+    struct file_access access;
     struct login logins[LOGINS_MAX];
     int n_logins;
     int current;     /* The login whose secret is in the files, or -1. */

@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "csi/secret_rules.h"
 
 #define CURRENT "..data"
 #define NEXT    "..data_tmp"
@@ -68,7 +67,7 @@ static void prune(int root)
 }
 
 /* The rename comes last, so that nothing can fail once the pod sees the new version. */
-static int write_version(int root, const struct json *files)
+static int write_version(int root, const struct json *files, const struct file_access *access)
 {
     cleanup_free char *version = xasprintf("..%" PRIu64, clock_mono_ns(&clock_system));
     cleanup_close int dir =
@@ -80,7 +79,9 @@ static int write_version(int root, const struct json *files)
         const char *name = (const char *)it->key.p;
         cleanup_free char *path = xasprintf(CURRENT "/%s", name);
         cleanup_close int fd = openat(dir, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0400);
-        const int r = fd < 0 || fchmod(fd, 0444) < 0 ? -errno : file_write_fd(fd, it->text);
+        if (fd < 0 || fchown(fd, access->owner, access->group) < 0 || fchmod(fd, access->mode) < 0)
+            return -errno;
+        const int r = file_write_fd(fd, it->text);
         if (r < 0)
             return r;
         if (symlinkat(path, root, name) < 0 && errno != EEXIST)
@@ -93,7 +94,8 @@ static int write_version(int root, const struct json *files)
     return 0;
 }
 
-int tmpfs_create(const char *target, const struct json *files, struct err *e)
+int tmpfs_create(const char *target, const struct json *files, const struct file_access *access,
+                 struct err *e)
 {
     struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
     cleanup_close int fs = fsopen("tmpfs", FSOPEN_CLOEXEC);
@@ -104,7 +106,7 @@ int tmpfs_create(const char *target, const struct json *files, struct err *e)
         return err_set(e, -errno, "create a tmpfs");
     cleanup_close int root =
         fsmount(fs, FSMOUNT_CLOEXEC, MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC);
-    const int r = root < 0 ? -errno : write_version(root, files);
+    const int r = root < 0 ? -errno : write_version(root, files, access);
     if (r < 0)
         return err_set(e, r, "write the files");
     if (mount_setattr(root, "", AT_EMPTY_PATH, &read_only, sizeof read_only) < 0 ||
@@ -113,7 +115,8 @@ int tmpfs_create(const char *target, const struct json *files, struct err *e)
     return 0;
 }
 
-int tmpfs_update(const char *target, const struct json *files, struct err *e)
+int tmpfs_update(const char *target, const struct json *files, const struct file_access *access,
+                 struct err *e)
 {
     struct mount_attr writable = {.attr_clr = MOUNT_ATTR_RDONLY};
     cleanup_close int root =
@@ -123,7 +126,7 @@ int tmpfs_update(const char *target, const struct json *files, struct err *e)
     if (root < 0 || faccessat(root, CURRENT, F_OK, 0) < 0 ||
         mount_setattr(root, "", AT_EMPTY_PATH, &writable, sizeof writable) < 0)
         return err_set(e, -errno, "open %s", target);
-    const int r = is_unchanged(root, files) ? 0 : write_version(root, files);
+    const int r = is_unchanged(root, files) ? 0 : write_version(root, files, access);
     prune(root);
     return r < 0 ? err_set(e, r, "write the files") : 0;
 }

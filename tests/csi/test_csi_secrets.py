@@ -76,9 +76,10 @@ def pg() -> Iterator[Postgres]:
         yield server
 
 
-def publish(driver: Driver, name: str = "v", serial: str = "1", timeout: float = PATIENCE_S, **attributes: str) -> pathlib.Path:
+def publish(driver: Driver, name: str = "v", serial: str = "1", timeout: float = PATIENCE_S, fs_group: str = "", **attributes: str) -> pathlib.Path:
     token = {"csi.storage.k8s.io/serviceAccount.tokens": json.dumps({"vault": {"token": jwt(serial)}})} if serial else {}
-    return driver.call("Publish", name, timeout, attributes=[dict(key=k, value=v) for k, v in ({"path": "secret/app"} | token | attributes).items()])
+    return driver.call("Publish", name, timeout, capability={"mount": {"group": fs_group}},
+                       attributes=[dict(key=k, value=v) for k, v in ({"path": "secret/app"} | token | attributes).items()])
 
 
 def files(target: pathlib.Path) -> dict[str, str]:
@@ -109,6 +110,17 @@ def test_each_key_is_a_read_only_file(driver: Driver, vault: VaultServer) -> Non
     until(lambda: not tokens(vault) and not os.listdir(driver.state / "volumes"))
 
 
+def test_files_have_the_pods_group_a_mode_an_owner_and_a_url(driver: Driver, vault: VaultServer) -> None:
+    def access(path: pathlib.Path) -> tuple[int, int, int]:
+        return path.stat().st_mode & 0o777, path.stat().st_uid, path.stat().st_gid
+    assert access(publish(driver, "group", fs_group="70") / "key") == (0o444, 0, 70)
+    target = publish(driver, fs_group="70", mode="0600", owner="999", url="postgresql://u:$(key)@db/$shop")
+    assert files(target)["url"] == "postgresql://u:first-value@db/$shop"
+    put(vault, "app", {"key": "a@b/ä"})
+    until(lambda: (target / "url").read_text() == "postgresql://u:a%40b%2F%C3%A4@db/$shop")
+    assert access(target / "key") == access(target / "url") == (0o600, 999, 70)
+
+
 @pytest.mark.slow
 def test_files_are_swapped_only_when_the_secret_changes(driver: Driver, vault: VaultServer) -> None:
     put(vault, "same", {"a": "b"})
@@ -126,6 +138,8 @@ def test_a_failed_first_mount_names_its_cause_and_leaves_nothing(driver: Driver,
     put(vault, "many", {str(n): "" for n in range(1025)})
     cases: dict[str, dict[str, Any]] = {
         "unknown key 'pth'": dict(pth="a"), "must name a secret": dict(path="/"), "no such secret": dict(path="secret/none"),
+        "octal": dict(mode="256"), "such as": dict(mode="04755"), "number of a user": dict(owner="www"),
+        "no key of the secret": dict(url="$(other)"), "url has a": dict(url="$(key"),
         "permission denied": dict(path="sys/mounts"), "role nobody": dict(role="nobody"), "tokenRequests": dict(serial=""),
         "log in .*403": dict(serial="expired"), "not a file name": dict(path="secret/slash"), "1024 keys": dict(path="secret/many"),
         "file name as the ID": dict(name="..")}
