@@ -9,8 +9,8 @@
 
 #include "crypto/pkey.h"
 #include "crypto/x509/read.h"
-#include "io/lookup.h"
 #include "io/tls_ssl.h"
+#include "vault/core/fleet_names.h"
 #include "vault/core/outside.h"
 #include "vault/core/place.h"
 #include "vault/core/vault.h"
@@ -75,7 +75,7 @@ int dial_open(struct dial *d, const char *host, const char *port)
     uint64_t left = 0;
 
     place_wait(d->vault, true);
-    int r = lookup(host, port, SOCK_STREAM, d->deadline_ns, &found);
+    int r = fleet_names_lookup(host, port, d->deadline_ns, &found);
     place_wait(d->vault, false);
     if (r < 0)
         return fail(d, r == -ETIMEDOUT ? r : ERR_UNAVAILABLE, "look the name up", lookup_error(r));

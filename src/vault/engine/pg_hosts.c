@@ -3,7 +3,7 @@
 #include <sys/socket.h>
 
 #include "base/slice.h"
-#include "io/lookup.h"
+#include "vault/core/fleet_names.h"
 
 void pg_hosts_free(struct pg_hosts *h)
 {
@@ -65,7 +65,7 @@ static int find_one(struct pg_hosts *h, struct slice host, struct slice port, ui
 
     if (!host.n || host.p[0] == '/' || host.p[0] == '@')
         return add(h, host, "", port);
-    int r = lookup(name, "0", SOCK_STREAM, deadline_ns, &found);
+    int r = fleet_names_lookup(name, "0", deadline_ns, &found);
     if (r < 0 && r != -EHOSTUNREACH && r != -EREMOTEIO)
         return r;
     r = add_found(h, host, found, port);
