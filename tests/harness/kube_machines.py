@@ -1,8 +1,10 @@
 """What a booted machine needs in order to run Kubernetes."""
 import contextlib
+import hashlib
 import os
 import pathlib
 import shutil
+import subprocess
 from typing import Iterator
 
 import pytest
@@ -46,6 +48,16 @@ def install(machine: Machine, directory: str | pathlib.Path, *programs: str | pa
     target.mkdir(mode=0o755, parents=True)
     for path in programs:
         shutil.copy(path, target)
+
+
+def publish(machine: Machine, version: str, apiserver: str, kubectl: str) -> pathlib.Path:
+    """Lays the programs out in /srv as the release site does, and returns their directory."""
+    arch = subprocess.run(["dpkg", "--print-architecture"], capture_output=True, text=True).stdout.strip()
+    directory: pathlib.Path = machine.root / f"srv/{version}/bin/linux/{arch}"
+    install(machine, directory, apiserver, kubectl, *beside(apiserver).values())
+    for file in list(directory.iterdir()):
+        pathlib.Path(f"{file}.sha256").write_text(hashlib.sha256(file.read_bytes()).hexdigest())
+    return directory
 
 
 def prepare(machine: Machine, version_1: pathlib.Path | None) -> None:

@@ -1,17 +1,14 @@
 """A dual-stack fleet that downloads Kubernetes from a mirror on loopback: what charts expect of it, drains, and an upgrade."""
 import base64
-import hashlib
 import json
-import pathlib
-import subprocess
 import types
 
 import pytest
 
 from harness.fleet import Fleet, refusal
-from harness.kube_machines import booted, install
+from harness.kube_machines import booted, publish
 from harness.kube_objects import create, deployment, thing, wait_for_pods, web_pod
-from harness.kubelet import beside, container, pod
+from harness.kubelet import container, pod
 from originals import original
 
 pytestmark = pytest.mark.slow
@@ -21,25 +18,16 @@ INIT = f"--kubernetes={OLD} --kubernetes-source {SOURCE} --kubernetes-disable me
 GET = "stead kubectl exec {} -- busybox timeout 5 busybox wget -qO- http://{}/"
 
 
-def publish(machine, version, apiserver):
-    arch = subprocess.run(["dpkg", "--print-architecture"], capture_output=True, text=True).stdout.strip()
-    directory = machine.root / f"srv/{version}/bin/linux/{arch}"
-    install(machine, directory, apiserver, original("PEER_KUBECTL"), *beside(apiserver).values())
-    for file in list(directory.iterdir()):
-        pathlib.Path(f"{file}.sha256").write_text(hashlib.sha256(file.read_bytes()).hexdigest())
-    return directory
-
-
 @pytest.fixture(scope="module")
 def site():
     """Only the server can reach the mirror."""
-    old, new = original("PEER_KUBE_APISERVER_1_33"), original("PEER_KUBE_APISERVER")
+    old, new, kubectl = original("PEER_KUBE_APISERVER_1_33"), original("PEER_KUBE_APISERVER"), original("PEER_KUBECTL")
     with booted(new, "a", "w") as (a, w):
         for n, machine in enumerate((a, w), 1):
             machine.sh(f"ip address add fd00::{n}/64 dev eth0 nodad; ip route add default via fd00::254")
-        publish(a, NEW, new)
+        publish(a, NEW, new, kubectl)
         a.sh("systemd-run --unit=mirror busybox httpd -f -p 127.0.0.1:8099 -h /srv")
-        yield types.SimpleNamespace(a=a, w=w, mirror=publish(a, OLD, old))
+        yield types.SimpleNamespace(a=a, w=w, mirror=publish(a, OLD, old, kubectl))
 
 
 def test_a_bad_download_changes_nothing(site):

@@ -22,6 +22,7 @@
 #include "fleet/machine/vulcand.h"
 #include "fleet/network/move.h"
 #include "fleet/pki/ca.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/pki/rotate.h"
 #include "fleet/pki/temporary_ca.h"
 #include "fleet/remote/logins.h"
@@ -44,22 +45,41 @@ struct round {
     struct members members; /* Only if confirmed. */
 };
 
-static int unseal_from_peers(struct fleet *f, const char *process, struct err *e)
+/* The other servers' keys are the current ones. A server that they refuse does not use its own
+ * copy. */
+static int get_shares(struct fleet *f, struct json **ret, const char **ret_source, struct err *e)
 {
     struct json *response = NULL;
-    int r = prover_call_servers(f, "/v1/shares", NULL, &response, e);
+    struct err why = {0};
+    const int r = prover_call_servers(f, "/v1/shares", NULL, &response, e);
+
+    *ret = json_get(response, "keys");
+    *ret_source = "the other servers' keys";
+    if (r == 0 || r == ERR_USER_NOT_FOUND)
+        return r;
+    *ret_source = "this server's copy of the keys";
+    const int own = auto_unseal_get_shares(f, ret, &why);
+    if (own == ERR_NOT_FOUND)
+        return r;
+    return own < 0 ? err_say(e, own, "%s: %s", *ret_source, why.msg) : 0;
+}
+
+static int unseal_with_shares(struct fleet *f, const char *process, struct err *e)
+{
+    struct json *shares = NULL;
+    const char *source = "";
+    int r = get_shares(f, &shares, &source, e);
 
     if (r < 0)
         return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (%s)", e->msg);
-    r = vault_unseal(f, json_get(response, "keys"), e);
+    r = vault_unseal(f, shares, e);
     /* The keys are from before a rekey. Each further attempt would reset the operator's own. */
     if (r == ERR_USAGE && vault_state(f, NULL, &(struct err){0}) == VAULT_SEALED)
         (void)fleet_write_file(f, UNSEALED_FILE, process, 0600, NULL, NULL);
     if (r < 0)
-        return err_say(e, ERR_SEALED,
-                       "vault is sealed: type 'stead unseal' (with the other servers' keys: %s)",
+        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (with %s: %s)", source,
                        e->msg);
-    log_info("agent", "unsealed vault with the keys of another server");
+    log_info("agent", "unsealed vault", LOG_STR("with", source));
     return 0;
 }
 
@@ -78,7 +98,7 @@ static int unseal(struct round *round, struct err *e)
         r = r
                 ?: round_check_unseal(&f->roster.settings, strcmp(seen, after) == 0,
                                       round->may_use_tpm, e);
-        r = r ?: unseal_from_peers(f, after, e);
+        r = r ?: unseal_with_shares(f, after, e);
         if (r < 0)
             return r;
         round->sealed = false;
@@ -300,12 +320,12 @@ static int follow_balancers(struct round *round, struct err *e)
 
 static int publish_dns(struct round *round, struct err *e)
 {
-    return kubernetes_publish_dns(round->f, e);
+    return kubernetes_publish_addresses(round->f, e);
 }
 
 static int uncordon(struct round *round, struct err *e)
 {
-    return drain_end_if_due(round->f, e);
+    return drain_end_if_due(round->f, e) ?: drain_unblock_if_due(round->f, e);
 }
 
 static int revoke_pod_logins(struct round *round, struct err *e)
@@ -320,7 +340,7 @@ static int keep_up_etcd(struct round *round, struct err *e)
 
 static int keep_up_vault(struct round *round, struct err *e)
 {
-    return upkeep_vault_if_due(round->f, e);
+    return upkeep_vault_if_due(round->f, e) ?: auto_unseal_sync_if_due(round->f, e);
 }
 
 static int rotate_ca(struct round *round, struct err *e)

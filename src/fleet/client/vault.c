@@ -6,6 +6,7 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/core/identity.h"
 #include "fleet/core/token.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/pki/cert.h"
 #include "fleet/client/cert_cache.h"
 
@@ -274,7 +275,9 @@ int vault_put_shares(struct fleet *f, const struct json *shares, struct err *e)
     if (f->roster.settings.manual_unseal)
         return 0;
     json_set_cstr(body, "keys", json_clone(&f->a, shares));
-    return vault_call(f, "PUT", SHARES_PATH, body, NULL, e);
+    /* The agent then renews this server's own copy at once. */
+    return vault_call(f, "PUT", SHARES_PATH, body, NULL, e)
+               ?: fleet_remove_file(AUTO_UNSEAL_DUE_FILE, e);
 }
 
 int vault_check_has_shares(struct fleet *f, struct err *e)

@@ -13,6 +13,7 @@
 #include "fleet/config/store.h"
 #include "fleet/config/trial.h"
 #include "fleet/core/verdict.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/remote/run.h"
 #include "fleet/rights/worker_rights.h"
 #include "fleet/trust/challenger.h"
@@ -144,6 +145,18 @@ static void print_result(const struct fleet *f, const struct options *o,
                    *role);
 }
 
+/* The other servers follow within a round. */
+static int follow_auto_unseal(struct fleet *f, struct err *e)
+{
+    const int r = auto_unseal_sync(f, e);
+
+    if (r < 0)
+        return err_wrap(e, r, "this server has not followed the setting yet");
+    if (auto_unseal_is_set(&f->roster.settings))
+        auto_unseal_explain();
+    return 0;
+}
+
 static int run_change(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
@@ -165,6 +178,9 @@ static int run_change(struct fleet *f, const void *options, char **args, struct 
         r = balancer_check_setting(f, c.key, c.value, e);
     if (r == 0 && c.value && strcmp(c.key, "backup-s3-ca-file") == 0)
         r = s3_check_ca(c.value, e);
+    const bool is_auto_unseal = strcmp(c.key, AUTO_UNSEAL_KEY) == 0;
+    if (r == 0 && is_auto_unseal && slice_eq_str(slice_str(c.value), "true"))
+        r = auto_unseal_check_settings(&f->roster.settings, e);
     if (r < 0)
         return r;
     if (o->dry_run)
@@ -175,7 +191,7 @@ static int run_change(struct fleet *f, const void *options, char **args, struct 
         r = config_store(f, &c, e);
     if (r == 0)
         print_result(f, o, &c);
-    return r;
+    return r == 0 && is_auto_unseal && !o->dry_run ? follow_auto_unseal(f, e) : r;
 }
 
 static int run_apply(struct fleet *f, const void *options, char **args, struct err *e)

@@ -4,6 +4,7 @@
 #include "fleet/client/host.h"
 #include "fleet/cmd/command.h"
 #include "fleet/cmd/invite.h"
+#include "fleet/config/keys.h"
 #include "fleet/core/address.h"
 #include "fleet/core/pod_network.h"
 #include "fleet/core/kube_rules.h"
@@ -11,6 +12,7 @@
 #include "fleet/core/verdict.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/kubernetes/programs.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/machine/converge.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
@@ -26,7 +28,7 @@ struct options {
     char *name, *address, *pod_network, *storage, *kubernetes, *source, *policy, *policy_key;
     char **services, **disable;
     uint64_t cert_ttl_ns, shares, threshold;
-    bool manual_unseal, trusted, allow_unencrypted, dry_run;
+    bool manual_unseal, auto_unseal, trusted, allow_unencrypted, dry_run;
     struct signed_policy first; /* It is read from policy, if trusted is set. */
 };
 
@@ -35,7 +37,7 @@ static const struct opt table[] = {
     OPT_STR("name", struct options, name, .arg = "NAME", .help = "this machine's name in the fleet (default: its host name)"),
     OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: its address on the default route)"),
     OPT_LIST("services", struct options, services, .arg = "NAME,...", .help = "what runs beside etcd and vault: some of flannel, skydns, vulcand and locksmith, or none (default: all)"),
-    OPT_STR("kubernetes", struct options, kubernetes, .arg = "VERSION|DIR", .bare = KUBE_VERSION, .help = "also run Kubernetes, downloaded or from a directory (alone: " KUBE_VERSION ")"),
+    OPT_STR("kubernetes", struct options, kubernetes, .arg = "VERSION|DIR", .bare = KUBE_VERSION, .help = "also run Kubernetes, downloaded or from a directory (alone: the newest patch of " KUBE_VERSION ")"),
     OPT_STR("kubernetes-source", struct options, source, .arg = "URL", .help = "a mirror of " KUBE_SOURCE),
     OPT_LIST("kubernetes-disable", struct options, disable, .arg = "NAME,...", .help = "some of " ADDON_NAMES(", ")),
     OPT_STR("vault-storage", struct options, storage, .arg = "etcd|raft", .help = "where vault keeps its data (default: etcd, or raft for a vault that has data)"),
@@ -44,6 +46,7 @@ static const struct opt table[] = {
     OPT_U64("key-shares", struct options, shares, .min = 1, .max = 32, .help = "unseal keys to make (default 5)"),
     OPT_U64("key-threshold", struct options, threshold, .min = 1, .max = 32, .help = "how many of them unseal vault (default: more than half)"),
     OPT_BOOL("manual-unseal", struct options, manual_unseal, .help = "never let a server be unsealed by the others; 'stead unseal' is then needed after each start of vault"),
+    OPT_BOOL("auto-unseal", struct options, auto_unseal, .help = "let each server keep the unseal keys, guarded by its TPM if it has one, so that nobody is needed after a power cut"),
     OPT_BOOL("trusted", struct options, trusted, .help = "require attestation, encrypted disks and allowed images, seal vault with the TPMs, and use WireGuard"),
     OPT_STR("policy", struct options, policy, .arg = "FILE", .help = "the signed trust policy, for --trusted"),
     OPT_STR("policy-key", struct options, policy_key, .arg = "FILE", .help = "the public key that verifies it"),
@@ -97,6 +100,13 @@ static int read_policy(struct fleet *f, struct options *o, struct err *e)
                ?: policy_file_read_signed(f, o->policy, key, &o->first, e);
 }
 
+static int set_auto_unseal(struct fleet *f, struct settings *s, struct err *e)
+{
+    const struct config_change change = {CONFIG_ALL, AUTO_UNSEAL_KEY, "true"};
+
+    return auto_unseal_check_settings(s, e) ?: config_change_settings(&f->a, &change, s, e);
+}
+
 /* Overrides the settings with the options that were given. */
 static int apply_options(struct fleet *f, const struct options *o, struct settings *s,
                          struct err *e)
@@ -112,6 +122,8 @@ static int apply_options(struct fleet *f, const struct options *o, struct settin
     if (o->trusted)
         s->trust = o->first.trust;
     int r = o->services || !s->services ? choose_services(f, o->services, s, e) : 0;
+    if (r == 0 && o->auto_unseal)
+        r = set_auto_unseal(f, s, e);
     if (r < 0 || (!o->kubernetes && !*s->kubernetes.dir))
         return r
                    ?: o->source || o->disable
@@ -240,6 +252,27 @@ static int prepare_again(struct fleet *f, const struct options *o, struct err *e
                                       : 0;
 }
 
+/* A command that is typed again keeps the patch that it has chosen, and a dry run requests nothing.
+ */
+static int choose_patch(struct fleet *f, struct options *o, struct err *e)
+{
+    const char *chosen = text_member(&f->a, f->roster.settings.kubernetes.release, "version");
+    const char *which = o->kubernetes;
+    const int minor = which ? kube_minor_of_series(which) : -1;
+    int r = 0;
+
+    if (minor < 0)
+        return 0;
+    if (minor == kube_minor(chosen))
+        which = chosen;
+    else if (f->stage == STAGE_NONE && !o->dry_run)
+        r = programs_find_patch(f, &which, o->source, e);
+    else
+        which = minor == kube_minor(KUBE_TESTED) ? KUBE_TESTED : text_fmt(&f->a, "v1.%d.0", minor);
+    o->kubernetes = arena_dup(&f->a, which, strlen(which));
+    return r;
+}
+
 /* The standalone etcd may have users, of whom only root can make the fleet's. */
 static void take_etcd_user(struct fleet *f)
 {
@@ -269,7 +302,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (founding.threshold > founding.shares || (founding.threshold == 1 && founding.shares > 1))
         return err_say(e, ERR_USAGE, "--key-threshold is from 2 to --key-shares, or both are 1");
     take_etcd_user(f);
-    r = r ?: read_policy(f, &given, e);
+    r = r ?: read_policy(f, &given, e) ?: choose_patch(f, &given, e);
     founding.policy = o->first.text;
     r = r ?: f->stage == STAGE_NONE ? prepare_new(f, o, e) : prepare_again(f, o, e);
     if (r < 0)
@@ -283,6 +316,11 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r != 0 || o->dry_run)
         return r;
     recovery_key_advise(f);
+    if (auto_unseal_is_set(&f->roster.settings))
+        auto_unseal_explain();
+    /* The fleet is founded, and the agent goes on trying. */
+    if (auto_unseal_sync(f, e) < 0)
+        fprintf(stderr, "Warning: this server cannot unseal itself yet: %s\n", e->msg);
     return invite_print_first(f, e);
 }
 

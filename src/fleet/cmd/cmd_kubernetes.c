@@ -148,9 +148,16 @@ static int choose_addons(struct fleet *f, const struct options *o, const char *w
                          struct settings *s, struct err *e)
 {
     const struct settings old = *s;
+    const char *chosen = text_member(&f->a, s->kubernetes.release, "version");
 
-    if (!settings_have_kubernetes(s))
-        return kubernetes_want(f, which ?: KUBE_VERSION, o->source, o->disable, s, e);
+    if (!settings_have_kubernetes(s)) {
+        which = which ?: KUBE_VERSION;
+        return programs_find_patch(f, &which, o->source, e)
+                   ?: kubernetes_want(f, which, o->source, o->disable, s, e);
+    }
+    /* A command that is typed again keeps the patch that it has chosen. */
+    if (which && *chosen && kube_minor_of_series(which) == kube_minor(chosen))
+        which = chosen;
     const int r = kubernetes_want(f, which, o->source, o->disable, s, e);
     if (r == 0 && strcmp(s->kubernetes.dir, old.kubernetes.dir) != 0)
         return err_say(e, ERR_USAGE,
@@ -285,11 +292,11 @@ static int upgrade(struct fleet *f, const struct options *o, const char *which, 
     if (!c->wanted.kubernetes.addons)
         return err_say(e, ERR_CONFIG, "type 'stead kubernetes enable' first");
     c->ro.obeys_window = !o->now;
-    int r =
-        programs_choose(f, which, o->source, &c->wanted, e) ?: rolling_check_window(f, &c->ro, e);
+    int r = programs_find_patch(f, &which, o->source, e);
+    r = r ?: programs_choose(f, which, o->source, &c->wanted, e) ?: rolling_check_window(f, &c->ro, e);
     r = r ?: download(f, c, e) ?: on_each(f, c, ROLE_WORKER, "prepare-upgrade", "get and check the programs", e);
     r = r ?: roll(f, c, ROLE_SERVER, "upgrade-api", "the API server", e) ?: fleet_retry(f, KUBE_START_WAIT_S, store, c, e);
-    r = r ?: roll(f, c, ROLE_WORKER, "upgrade-node", "the Node", e);
+    r = r ?: kubernetes_update_objects(f, e) ?: roll(f, c, ROLE_WORKER, "upgrade-node", "the Node", e);
     if (r == 0)
         printf("Kubernetes runs from %s%s.\n", c->wanted.kubernetes.dir,
                o->skip ? ", except on the skipped workers" : "");
@@ -314,7 +321,8 @@ const struct command command_kubernetes_upgrade = {
     "VERSION|DIR",
     "Goes to another patch release or the next minor version: first the API servers, then each "
     "drained "
-    "machine in turn. Type it on a server, and again after a failure.\n",
+    "machine in turn. A VERSION such as 1.35 means its newest patch. Type it on a server, and "
+    "again after a failure.\n",
     COMMAND_OPTIONS(upgrade_table, struct options),
     .n_arguments = 1,
     .run = run_upgrade,

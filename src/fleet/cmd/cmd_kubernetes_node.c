@@ -292,7 +292,8 @@ static int run_drain(struct fleet *f, const void *options, char **args, struct e
 
 const struct command command_kubernetes_drain = {
     "kubernetes drain",
-    .help = "Evicts this machine's pods, within their disruption budgets. The Node is cordoned "
+    .help = "Evicts this machine's pods, but none before their disruption budgets allow all "
+            "evictions. Pods that are bound to the machine go last. The Node is cordoned "
             "until the "
             "next boot, or for ten minutes. locksmithd runs this before a reboot.\n",
     COMMAND_OPTIONS(drain_table, struct drain_options),

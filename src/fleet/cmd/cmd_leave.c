@@ -64,17 +64,18 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r < 0)
         return r;
     const char *remains = describe_data(f);
-    const bool pods_remain =
-        settings_have_kubernetes(&f->roster.settings) &&
-        (o->local || o->end_fleet || o->no_drain || !f->roster.settings.kubernetes.addons);
+    const bool had_pods = settings_have_kubernetes(&f->roster.settings);
+    const bool drains =
+        f->roster.settings.kubernetes.addons && !o->local && !o->end_fleet && !o->no_drain;
     warn_of_volumes(f);
     r = converge(f, &goal, e);
     if (r < 0 || o->dry_run)
         return r;
     printf("%s has left the fleet.%s\n", f->self.name, remains);
-    if (pods_remain)
-        puts("Until a reboot, Kubernetes' pods keep running, with their secrets and volumes "
-             "mounted in /var/lib/kubelet.");
+    if (had_pods)
+        printf("Until a reboot, %s keep running, with their secrets and volumes mounted in "
+               "/var/lib/kubelet.\n",
+               drains ? "the pods of any DaemonSets" : "Kubernetes' pods");
     if (o->end_fleet)
         puts("The fleet has ended. 'stead restore' brings it back from a backup; otherwise, type "
              "'stead leave --local' on its workers.");

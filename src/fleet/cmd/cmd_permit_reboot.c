@@ -1,5 +1,6 @@
 #include "fleet/cmd/command.h"
 #include "fleet/core/window.h"
+#include "fleet/kubernetes/drain.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/update/locks.h"
 
@@ -21,6 +22,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r < 0 || f->stage == STAGE_NONE)
         return r;
     r = window_check_open(&f->a, &f->roster.settings, f->self.role, fleet_now_s(), e);
+    r = r ?: drain_check_not_paused(f, e);
     r = r ?: unless_outage(locks_check_no_rollout(f, e), ERR_IN_USE);
     return r ?: unless_outage(next_boot_check(f, e), ERR_PERMISSION_DENIED);
 }
@@ -28,7 +30,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 const struct command command_permit_reboot = {
     "permit-reboot",
     .help = "Fails outside the fleet's maintenance window, if the trust policy lacks the next "
-            "boot, and while 'stead upgrade' or 'stead config' "
+            "boot, for some hours after a drain that was called off, and while 'stead upgrade' or "
+            "'stead config' "
             "restarts services. locksmithd runs it before and after it takes the reboot lock.\n",
     .run = run,
 };

@@ -2,6 +2,7 @@
 #include "fleet/client/api.h"
 #include "fleet/client/vault.h"
 #include "fleet/cmd/command.h"
+#include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/service.h"
 #include "fleet/remote/run.h"
 #include "fleet/update/level_raise.h"
@@ -111,6 +112,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r == 0 && !o->dry_run)
         printf("The services of %zu machines have been restarted, and are healthy.\n",
                ro.restarted);
+    if (r == 0 && !o->dry_run)
+        r = kubernetes_update_objects(f, e);
     if (r < 0 || o->keep_level)
         return r;
     if (o->dry_run)

@@ -9,6 +9,7 @@
 #include "fleet/core/names.h"
 #include "fleet/core/verdict.h"
 #include "fleet/core/window.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/monitor/webhook.h"
 #include "fleet/rights/worker_rights.h"
 
@@ -26,6 +27,7 @@ const struct config_key config_keys[] = {
     {FLOATING_KEY, "addresses that move to a healthy load balancer", balancers_check_addresses},
     {POOL_KEY, "addresses for Services of the type LoadBalancer", balancers_check_pool},
     {BALANCERS_KEY, "the workers that run vulcand too", balancers_check_names},
+    {AUTO_UNSEAL_KEY, "whether each server keeps the unseal keys, and needs nobody after a power cut: true or false", auto_unseal_check_value},
     {"backup-to", "where backups are copied to: s3://BUCKET/PREFIX", s3_location_check},
     {"backup-s3-endpoint", "the URL of the S3 store", s3_endpoint_check},
     {"backup-s3-region", "the region of the S3 store", s3_region_check},

@@ -1,5 +1,6 @@
 #include "fleet/core/kube_rules.h"
 
+#include "fleet/core/identity.h"
 #include "fleet/core/names.h"
 #include "fleet/core/pod_network.h"
 
@@ -22,6 +23,21 @@ int kube_minor(const char *version)
     if (sscanf(version, "v1.%3[0-9].%*3[0-9]%n", minor, &n) != 1 || !n || version[n])
         return -1;
     return (int)strtol(minor, NULL, 10);
+}
+
+int kube_minor_of_series(const char *text)
+{
+    cleanup_free char *release = xasprintf("v%s.0", text + (*text == 'v'));
+
+    return kube_minor(release);
+}
+
+/* There are three minor versions a year, and each gets patches for 14 months ("Patch Releases"). */
+int64_t kube_end_of_life_s(int minor)
+{
+    const int64_t end_of_1_34_s = 1793059200; /* 2026-10-27 */
+
+    return end_of_1_34_s + (minor - 34) * (YEAR_S / 3);
 }
 
 int kube_check_upgrade(enum role role, const char *from, const char *to, struct err *e)
@@ -77,18 +93,4 @@ int kube_check_address(const char *address, struct err *e)
         return err_say(e, ERR_USAGE, "%s is in the network of Kubernetes' services, " ALL_SERVICES,
                        address);
     return 0;
-}
-
-bool kube_must_evict(const struct json *pod, bool for_good)
-{
-    const struct slice phase = json_get_str(json_get(pod, "status"), "phase");
-
-    if (slice_eq_str(phase, "Succeeded") || slice_eq_str(phase, "Failed"))
-        return false;
-    json_each (owner, json_get(json_get(pod, "metadata"), "ownerReferences")) {
-        const struct slice kind = json_get_str(owner, "kind");
-        if (json_get_bool(owner, "controller", false))
-            return !slice_eq_str(kind, "DaemonSet") && !slice_eq_str(kind, "Node");
-    }
-    return for_good;
 }

@@ -29,6 +29,11 @@ bool kube_has_addon(const struct settings *s, const char *name);
 
 /* Returns the minor number of a release such as "v1.34.3", or -1 for any other text. */
 int kube_minor(const char *version);
+/* Returns the minor number of a text such as "v1.34" or "1.34", or -1 for any other. */
+int kube_minor_of_series(const char *text);
+/* Returns when that minor version gets its last patch, in seconds since 1970. It is an estimate,
+ * which may be some weeks off. */
+int64_t kube_end_of_life_s(int minor);
 /* Decides by Kubernetes' "Version Skew Policy" whether a machine may go from one release to the
  * other. Returns 0 or ERR_CONFIG. */
 int kube_check_upgrade(enum role role, const char *from, const char *to, struct err *e);
@@ -40,9 +45,5 @@ const char *kube_service_networks(const struct settings *s);
 int kube_check_settings(const struct settings *s, struct err *e);
 /* Returns ERR_USAGE for an address of the services' networks, where it could pass for a service. */
 int kube_check_address(const char *address, struct err *e);
-
-/* Whether a drain has to evict this Pod. One without a controller would be lost, so it stays unless
- * the machine leaves for good. */
-bool kube_must_evict(const struct json *pod, bool for_good);
 
 #endif

@@ -11,6 +11,10 @@ static void only_a_whole_release_has_a_minor_number(void **state)
                                       "v1.34.3/..", "v1.34.3-rc.1", "v1.-1.0", "v1.1234.0"};
 
     assert_int_equal(kube_minor("v1.34.3"), 34);
+    assert_int_equal(kube_minor_of_series("1.34"), 34);
+    assert_int_equal(kube_minor_of_series("v1.35"), 35);
+    assert_int_equal(kube_minor_of_series("v1.34.3"), -1);
+    assert_int_equal(kube_minor_of_series("/opt/1.34"), -1);
     assert_int_equal(kube_minor("v1.100.12"), 100);
     for (size_t i = 0; i < ARRAY_LEN(bad); i++)
         assert_int_equal(kube_minor(bad[i]), -1);
@@ -52,43 +56,12 @@ static void services_have_the_families_of_the_pods(void **state)
     assert_int_equal(kube_check_address("10.97.0.1", &(struct err){0}), 0);
 }
 
-#define OWNER(kind, controls)                                                                      \
-    "\"metadata\": {\"ownerReferences\": [{\"kind\": \"" kind "\", \"controller\": " #controls "}" \
-    "]"                                                                                            \
-    "}"
-
-static void a_drain_evicts_what_can_run_elsewhere(void **state)
-{
-    static const struct {
-        const char *pod;
-        bool reboot, removal;
-    } cases[] = {
-        {"{" OWNER("ReplicaSet", true) "}", true, true},
-        {"{" OWNER("DaemonSet", true) "}", false, false},
-        {"{" OWNER("Node", true) "}", false, false},
-        {"{" OWNER("ConfigMap", false) "}", false, true},
-        {"{" OWNER("Job", true) ", \"status\": {\"phase\": \"Succeeded\"}}", false, false},
-        {"{}", false, true},
-    };
-    struct json *pod;
-    struct arena a;
-
-    arena_init(&a, ARENA_MAX);
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        assert_int_equal(json_parse(&a, slice_str(cases[i].pod), &pod, NULL), 0);
-        assert_int_equal(kube_must_evict(pod, false), cases[i].reboot);
-        assert_int_equal(kube_must_evict(pod, true), cases[i].removal);
-    }
-    arena_deinit(&a);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_whole_release_has_a_minor_number),
         cmocka_unit_test(a_server_goes_one_minor_version_on),
         cmocka_unit_test(services_have_the_families_of_the_pods),
-        cmocka_unit_test(a_drain_evicts_what_can_run_elsewhere),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -3,7 +3,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
-#include "fleet/core/kube_rules.h"
+#include "fleet/kubernetes/drain_plan.h"
 #include "fleet/kubernetes/kubernetes.h"
 
 #define CORDONED_FILE STATE_DIR "/cordoned"
@@ -16,6 +16,14 @@
 #define LOCK_WAIT_MS 5000
 #define POLL_MS      1000
 #define PROGRESS_NS  (15 * NS_PER_S)
+/* It says "why" the last drain is stuck, "until_s" which uptime no reboot is tried, and whether it
+ * has "evicted" anything. */
+#define BLOCKED_FILE RUN_DIR "/drain-blocked.json"
+/* Each try holds the reboot lock for minutes, and may take pods down again. */
+#define PAUSE_S (INT64_C(4) * 3600)
+/* An operator such as a database's gets this long to change its budget when it sees the cordon. */
+#define OPERATOR_WAIT_NS (120 * NS_PER_S)
+#define RECHECK_S        20
 
 static int set_unschedulable(struct fleet *f, bool value, struct err *e)
 {
@@ -86,37 +94,69 @@ static int save_owners(struct fleet *f, const struct json *owners, struct err *e
     return 0;
 }
 
+/* Each phase ends before the next begins. The budgets are checked before both groups of pods. */
+enum phase { PLAN_ALL, EVICT_MOVABLE, PLAN_BOUND, EVICT_BOUND, DRAINED };
+
 struct drain {
     struct fleet *fleet;
     bool for_good;
-    /* The pods of the first list, by their UIDs. A later one ignores the cordon, and so would its
-     * successor. */
-    struct json *pods;
+    enum phase phase;
+    /* The pods of the first list, as drain_plan_choice gives them. A later one ignores the cordon,
+     * and so would its successor. */
+    struct json *chosen;
+    enum drain_verdict verdict; /* It is that of the last check of the budgets. */
+    bool has_evicted;
 };
 
-static int choose_pods(struct fleet *f, struct drain *d, const struct json *list, struct err *e)
+static int choose_pods(struct fleet *f, struct drain *d, const struct drain_plan *plan,
+                       struct err *e)
 {
-    struct json *pods = json_obj(&f->a), *owners = json_obj(&f->a);
+    struct json *owners = json_obj(&f->a);
     int r = 0;
 
-    json_each (pod, list) {
-        if (r < 0 || !kube_must_evict(pod, d->for_good))
-            continue;
-        json_set(pods, json_get_str(json_get(pod, "metadata"), "uid"), json_null(&f->a));
-        r = note_owners(f, json_get(pod, "metadata"), owners, e);
-    }
+    for (size_t i = 0; r == 0 && i < plan->n; i++)
+        r = note_owners(f, json_get(plan->pods[i].object, "metadata"), owners, e);
     r = r ?: save_owners(f, owners, e);
     if (r == 0)
-        d->pods = json_clone(&d->fleet->a, pods);
+        d->chosen = drain_plan_choice(&d->fleet->a, plan);
+    return r;
+}
+
+static int check_budgets(struct fleet *f, struct drain *d, const struct drain_plan *plan,
+                         struct err *e)
+{
+    const int r = drain_plan_check(f, plan, e);
+
+    d->verdict = r < 0 ? DRAIN_ALLOWED : (enum drain_verdict)r;
+    if (r != ERR_PERMISSION_DENIED)
+        return r > 0 ? ERR_UNAVAILABLE : r;
+    if (d->phase == PLAN_ALL)
+        fprintf(stderr, "    warning: the drain is not planned: %s\n", e->msg);
+    return 0;
+}
+
+/* Returns 0 once no pod of the phase is left. */
+static int evict_group(struct fleet *f, struct drain *d, const struct drain_plan *plan,
+                       struct err *e)
+{
+    int r = 0;
+
+    for (const struct drain_pod *p = plan->pods; p < plan->pods + plan->n; p++) {
+        if (p->is_bound != (d->phase == EVICT_BOUND))
+            continue;
+        r = evict(f, json_get(p->object, "metadata"), e);
+        d->has_evicted = true;
+    }
     return r;
 }
 
 /* Returns 0 once no pod is left. Each call is a task of its own, so that a long wait takes no
  * memory. */
-static int evict_all(struct drain *d, struct err *e)
+static int advance(struct drain *d, struct err *e)
 {
     cleanup_fleet struct fleet f;
-    struct json *node = NULL, *list = NULL;
+    struct drain_plan plan = {0};
+    struct json *node = NULL;
 
     fleet_init(&f);
     f.self = d->fleet->self;
@@ -126,40 +166,117 @@ static int evict_all(struct drain *d, struct err *e)
     if (r == 0 && !json_get_bool(json_get(node, "spec"), "unschedulable", false))
         r = fleet_write_file(&f, CORDONED_FILE, "", 0600, NULL, e)
                 ?: set_unschedulable(&f, true, e);
-    const char *path =
-        text_fmt(&f.a, "/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", f.self.name);
-    r = r ?: kubernetes_request(&f, "GET", path, NULL, 0, &list, e);
-    if (r == 0 && !d->pods)
-        r = choose_pods(&f, d, json_get(list, "items"), e);
-    json_each (pod, json_get(list, "items")) {
-        const struct json *meta = json_get(pod, "metadata");
-        if (kube_must_evict(pod, d->for_good) && json_get_slice(d->pods, json_get_str(meta, "uid")))
-            r = evict(&f, meta, e);
+    r = r ?: drain_plan_read(&f, d->for_good, d->chosen, &plan, e);
+    if (r == 0 && !d->chosen)
+        r = choose_pods(&f, d, &plan, e);
+    while (r == 0 && d->phase != DRAINED) {
+        const bool plans = d->phase == PLAN_ALL || d->phase == PLAN_BOUND;
+        r = plans ? check_budgets(&f, d, &plan, e) : evict_group(&f, d, &plan, e);
+        if (r == 0)
+            d->phase++;
     }
     return r;
+}
+
+/* Without this file only the pause and the warning are missing, so a failure stops nothing. */
+static void record_blocked(const struct drain *d, const char *why)
+{
+    struct fleet *f = d->fleet;
+    struct json *record = text_object(&f->a, "why", text_printable(&f->a, why), NULL);
+
+    json_set_cstr(record, "until_s", json_i64(&f->a, fleet_uptime_s() + PAUSE_S));
+    json_set_cstr(record, "evicted", json_bool(&f->a, d->has_evicted));
+    (void)fleet_write_record(f, BLOCKED_FILE, record, &(struct err){0});
+}
+
+static int call_off(const struct drain *d, uint64_t waited_ns, struct err *e)
+{
+    /* A drain that has only missed the API server has done no harm, and may be tried again soon. */
+    if (d->has_evicted || d->verdict != DRAIN_ALLOWED)
+        record_blocked(d, e->msg);
+    return err_say(e, ERR_CONFIG, "%s was not drained within %" PRIu64 "s%s: %s",
+                   d->fleet->self.name, waited_ns / NS_PER_S,
+                   d->has_evicted ? "" : ", and no pod was evicted", e->msg);
 }
 
 int drain_begin(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e)
 {
     cleanup_close int lock = fleet_lock(LOCK, LOCK_WAIT_MS, e);
-    const uint64_t start_ns = clock_mono_ns(&clock_system);
+    const uint64_t start_ns = clock_mono_ns(&clock_system), timeout_ns = timeout_s * NS_PER_S;
     uint64_t show_ns = start_ns;
     struct drain d = {f, for_good};
+    bool was_never = false;
 
     if (lock < 0)
         return lock;
-    while (f->roster.n > 1 && evict_all(&d, e) < 0) {
+    while (f->roster.n > 1 && advance(&d, e) < 0) {
         const uint64_t now_ns = clock_mono_ns(&clock_system);
-        if (now_ns - start_ns >= timeout_s * NS_PER_S)
-            return err_say(e, ERR_CONFIG, "%s was not drained within %us: %s", f->self.name,
-                           timeout_s, e->msg);
+        const bool is_never = d.verdict == DRAIN_NEVER;
+        const uint64_t limit_ns = is_never ? MIN(timeout_ns, OPERATOR_WAIT_NS) : timeout_ns;
+        if (now_ns - start_ns >= limit_ns)
+            return call_off(&d, now_ns - start_ns, e);
+        if (is_never && !was_never)
+            record_blocked(&d, e->msg);
+        if (was_never && !is_never)
+            (void)fleet_remove_file(BLOCKED_FILE, &(struct err){0});
+        was_never = is_never;
         if (now_ns >= show_ns) {
             fprintf(stderr, "    waiting: %s\n", e->msg);
             show_ns = now_ns + PROGRESS_NS;
         }
         poll(NULL, 0, POLL_MS);
     }
-    return take_fd(&lock);
+    return fleet_remove_file(BLOCKED_FILE, e) ?: take_fd(&lock);
+}
+
+const char *drain_warning(struct fleet *f)
+{
+    const char *why = text_member(&f->a, fleet_read_record(f, BLOCKED_FILE), "why");
+
+    return *why ? text_fmt(&f->a, DRAIN_WARNING "%s", why) : NULL;
+}
+
+static int64_t pause_left_s(const struct json *record)
+{
+    return json_get_i64(record, "until_s", 0) - fleet_uptime_s();
+}
+
+int drain_check_not_paused(struct fleet *f, struct err *e)
+{
+    const struct json *record = fleet_read_record(f, BLOCKED_FILE);
+    const int64_t left_s = pause_left_s(record);
+
+    if (left_s <= 0)
+        return 0;
+    return err_say(e, ERR_UNAVAILABLE,
+                   "the last drain was called off, so the next waits up to %" PRId64 " min: %s",
+                   left_s / 60 + 1, text_member(&f->a, record, "why"));
+}
+
+/* The budgets cannot show that a drain would get further than one which has evicted pods. */
+static bool is_still_blocked(struct fleet *f)
+{
+    const struct json *record = fleet_read_record(f, BLOCKED_FILE);
+    struct drain_plan plan;
+    struct err e = {0};
+
+    if (json_get_bool(record, "evicted", false))
+        return pause_left_s(record) > 0;
+    return (drain_plan_read(f, false, NULL, &plan, &e) ?: drain_plan_check(f, &plan, &e)) !=
+           DRAIN_ALLOWED;
+}
+
+int drain_unblock_if_due(struct fleet *f, struct err *e)
+{
+    static int64_t due_s;
+
+    if (fleet_uptime_s() < due_s || access(BLOCKED_FILE, F_OK) < 0)
+        return 0;
+    due_s = fleet_uptime_s() + RECHECK_S;
+    cleanup_close int lock = fleet_lock(LOCK, 0, e);
+    if (lock < 0)
+        return lock == ERR_IN_USE ? 0 : lock;
+    return is_still_blocked(f) ? 0 : fleet_remove_file(BLOCKED_FILE, e);
 }
 
 int drain_and_hold(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e)
@@ -213,5 +330,10 @@ int drain_check_ended(struct fleet *f, struct err *e)
 
 int drain_forget(struct err *e)
 {
-    return fleet_remove_file(CORDONED_FILE, e) ?: fleet_remove_file(HOLD_FILE, e) ?: fleet_remove_file(OWNERS_FILE, e);
+    static const char *const files[] = {CORDONED_FILE, HOLD_FILE, OWNERS_FILE, BLOCKED_FILE};
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
+        r = fleet_remove_file(files[i], e);
+    return r;
 }

@@ -67,6 +67,10 @@ struct json *kubernetes_denial(struct arena *a);
  * Node. */
 plan_step kubernetes_set_up;
 plan_step kubernetes_await_node;
+/* Applies this release's roles, policies and other objects on a server. It skips those that the
+ * operator has deleted, and names those that the operator has changed. Returns 0, also in a fleet
+ * without Kubernetes, or a failure of kubernetes_request. */
+int kubernetes_update_objects(struct fleet *f, struct err *e);
 
 /* An API server reads the CAs for etcd only when it starts. This restarts that of this server if
  * the fleet's CAs have changed since the last call. */
@@ -97,8 +101,9 @@ int kubernetes_enforce(struct fleet *f, const struct machine *m, struct err *e);
 /* Gives a Node, or returns ERR_NOT_FOUND. A worker may ask only for its own. */
 int kubernetes_get_node(struct fleet *f, const char *name, struct json **ret, struct err *e);
 int kubernetes_patch_own_node(struct fleet *f, struct json *spec, struct err *e);
-/* Lists the roster's machines as the endpoints of the service kube-dns, if they have changed. */
-int kubernetes_publish_dns(struct fleet *f, struct err *e);
+/* Lists the roster's machines as the endpoints of the service kube-dns, and those of the fleet's
+ * programs for network policies, if they have changed. */
+int kubernetes_publish_addresses(struct fleet *f, struct err *e);
 /* These send any request, and fail likewise. The HTTP status also_good is no failure. Without a
  * host, the request goes to any API server. For the second, a PATCH is a JSON merge patch. */
 int kubernetes_send(struct fleet *f, struct https_request rq, int also_good, struct json **ret,

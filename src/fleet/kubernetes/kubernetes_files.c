@@ -31,6 +31,9 @@ static_assert(PORT_KUBE_PROXY == 2393, "API_URL names the proxy's port");
 #define UPGRADE_FILE     KUBECONFIG_DIR "/upgrade.env" /* Only the API server's unit reads it. */
 #define KNOWN_CAS_FILE   RUN_DIR "/kube-apiserver-cas"
 #define RESOLVED_FILE    "/run/systemd/resolve/resolv.conf"
+/* Pods leave this much to the system and the fleet. Most of a server's is for the API server. */
+#define SERVER_RESERVED_MIB 1024
+#define WORKER_RESERVED_MIB 256
 
 static const char *const kubeconfigs[] = {"kube-admin", "kube-controller-manager", "kube-scheduler",
                                           "kubelet", "kube-proxy"};
@@ -149,6 +152,15 @@ static const char *etcd_dir(struct fleet *f)
                                                                        : "/var/lib/stead-etcd";
 }
 
+/* kubelet limits the sum of all pods to the rest. A small machine keeps half for them. */
+static const char *reserved_memory(struct fleet *f)
+{
+    const long all_mib = sysconf(_SC_PHYS_PAGES) / (1024L * 1024 / sysconf(_SC_PAGESIZE));
+    const long wanted_mib = f->self.role == ROLE_SERVER ? SERVER_RESERVED_MIB : WORKER_RESERVED_MIB;
+
+    return text_fmt(&f->a, "systemReserved: {memory: %ldMi}\n", MIN(wanted_mib, all_mib / 2));
+}
+
 /* clang-format off */
 /* Both programs serve metrics with the API server's certificate, which their user can read anyway. */
 #define SERVING_FLAGS(port, name) \
@@ -228,7 +240,8 @@ const char *kubernetes_kubelet_settings(struct fleet *f, const char *original)
         "tlsPrivateKeyFile: " PEM("kubelet") "\n"
         "authentication: {x509: {clientCAFile: " KUBE_CA_FILE "}}\n"
         "clusterDNS: [\"%s\"]\n"
-        "%s%s%s", f->self.address, f->self.address,
+        "%s%s%s%s", f->self.address, f->self.address,
+        by_default(original, reserved_memory(f)),
         by_default(original, usual ? "clusterDomain: cluster.local\n" : "clusterDomain: skydns.local\n"),
         by_default(original, "failSwapOn: false\n"),
         access(RESOLVED_FILE, F_OK) == 0 ? by_default(original, "resolvConf: " RESOLVED_FILE "\n") : "");

@@ -1,6 +1,7 @@
 /* The Nodes of the fleet's machines. */
 #include "fleet/kubernetes/kubernetes.h"
 
+#include "fleet/core/balancers.h"
 #include "fleet/core/pod_network.h"
 #include "net/subnet_env.h"
 
@@ -172,7 +173,26 @@ static const char *dns_slice(struct fleet *f, size_t number)
         number, strchr(f->self.address, ':') ? 6 : 4, text_copy(&f->a, buf_slice(&list)));
 }
 
-int kubernetes_publish_dns(struct fleet *f, struct err *e)
+/* flanneld lets a network policy name these programs (flannel/policy/cluster.h). */
+static const char *program_annotations(struct fleet *f)
+{
+    const struct settings *s = &f->roster.settings;
+    const char *servers = "", *balancers = "";
+
+    roster_each (m, &f->roster) {
+        if (m->role == ROLE_SERVER)
+            servers = text_join(&f->a, servers, ",", m->address);
+        if (balancers_include(s, m) && settings_have_service(s, "vulcand"))
+            balancers = text_join(&f->a, balancers, ",", m->address);
+    }
+    return text_fmt(&f->a,
+                    "apiVersion: v1\nkind: Namespace\n"
+                    "metadata: {name: kube-system, annotations: {programs.stead/ingress: '%s', "
+                    "programs.stead/kube-apiserver: '%s', programs.stead/vault: '%s'}}\n",
+                    balancers, servers, servers);
+}
+
+int kubernetes_publish_addresses(struct fleet *f, struct err *e)
 {
     const char *slices[MACHINES_MAX / SLICE_ENDPOINTS_MAX], *digests = "", *published;
     int r = 0;
@@ -181,11 +201,13 @@ int kubernetes_publish_dns(struct fleet *f, struct err *e)
         slices[i] = dns_slice(f, i);
         digests = text_join(&f->a, digests, " ", text_sha256(&f->a, slices[i]));
     }
-    digests = text_join(&f->a, digests, " ", f->self.key);
+    const char *programs = program_annotations(f);
+    digests = text_fmt(&f->a, "%s %s %s", digests, text_sha256(&f->a, programs), f->self.key);
     if (fleet_read_file(f, DNS_DIGEST_FILE, &published, e) == 0 && strcmp(published, digests) == 0)
         return 0;
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(slices); i++)
         r = kubernetes_apply(f, text_fmt(&f->a, SLICES "/stead-dns-%zu", i), slices[i],
                              KUBE_QUICK_MS, e);
+    r = r ?: kubernetes_apply(f, "/api/v1/namespaces/kube-system", programs, KUBE_QUICK_MS, e);
     return r ?: fleet_write_file(f, DNS_DIGEST_FILE, digests, 0600, NULL, e);
 }

@@ -1,5 +1,5 @@
-/* The objects that the fleet gives a cluster. They are created once, and are then the operator's.
- */
+/* The objects that the fleet gives a cluster. An upgrade updates them, except those that the
+ * operator has changed or deleted. */
 #include "fleet/kubernetes/kubernetes.h"
 
 #include <ctype.h>
@@ -13,6 +13,11 @@
 #define SEPARATOR "\n---\n"
 /* The objects of these kinds are in kube-system, and all others belong to no namespace. */
 #define NAMESPACED "ConfigMap,Deployment,Role,RoleBinding,Service,ServiceAccount"
+/* A class is the operator's choice, and its members cannot be changed. */
+#define CLASSES "GatewayClass,IngressClass,StorageClass"
+/* These write the fleet's objects without the operator. The API calls a client "unknown" if it has
+ * no User-Agent, as the fleet's has none. */
+#define OWN_MANAGERS "stead,unknown,kube-apiserver,kube-controller-manager"
 
 extern const char kube_objects_base[], kube_objects_addons[], kube_objects_storage[],
     kube_objects_vault[], kube_objects_pod_security[], kube_objects_metrics_server[],
@@ -62,14 +67,19 @@ static int create_default_class(struct fleet *f, struct https_request rq, struct
                                      &response, e);
 }
 
+static struct https_request request_to_create(struct arena *a, struct slice yaml)
+{
+    return (struct https_request){
+        .method = "POST",
+        .path = collection_of(a, value_of(a, yaml, "apiVersion"), value_of(a, yaml, "kind")),
+        .type = "application/yaml",
+        .body = json_raw(a, yaml)};
+}
+
 static int create(struct fleet *f, struct slice yaml, struct err *e)
 {
     const char *kind = value_of(&f->a, yaml, "kind");
-    const struct https_request rq = {
-        .method = "POST",
-        .path = collection_of(&f->a, value_of(&f->a, yaml, "apiVersion"), kind),
-        .type = "application/yaml",
-        .body = json_raw(&f->a, yaml)};
+    const struct https_request rq = request_to_create(&f->a, yaml);
     struct json *response = NULL;
 
     /* Gateway API is not installed yet. */
@@ -88,31 +98,89 @@ static int create(struct fleet *f, struct slice yaml, struct err *e)
     return kubernetes_send(f, rq, 409, &response, e);
 }
 
-static int create_all(struct fleet *f, const char *yaml, struct err *e)
+/* Returns the manager by which somebody else has changed the object, or NULL. */
+static const char *other_manager(struct arena *a, const struct json *object)
+{
+    json_each (entry, json_get(json_get(object, "metadata"), "managedFields")) {
+        const char *manager = text_member(a, entry, "manager");
+        if (!names_have(OWN_MANAGERS, manager))
+            return text_printable(a, manager);
+    }
+    return NULL;
+}
+
+static int update(struct fleet *f, struct slice yaml, struct err *e)
+{
+    const char *kind = value_of(&f->a, yaml, "kind");
+    struct https_request rq = request_to_create(&f->a, yaml);
+    const char *collection = rq.path;
+    struct json *conflict = NULL, *object = NULL;
+
+    if (names_have(CLASSES, kind))
+        return 0;
+    /* The refusal of this dry run has the object's name. Without one, the object was deleted. */
+    rq.path = text_fmt(&f->a, "%s?dryRun=All", collection);
+    int r = kubernetes_send(f, rq, 409, &conflict, e);
+    const char *name = text_member(&f->a, json_get(conflict, "details"), "name");
+    if (r < 0 || !*name)
+        return r;
+    const char *path = text_fmt(&f->a, "%s/%s", collection, name);
+    r = kubernetes_request(f, "GET", path, NULL, 0, &object, e);
+    const char *manager = other_manager(&f->a, object);
+    if (manager)
+        fprintf(stderr, "The %s %s is not updated, because %s has changed it.\n", kind, name,
+                manager);
+    return r < 0 || manager ? r : kubernetes_apply(f, path, text_copy(&f->a, yaml), 0, e);
+}
+
+typedef int object_action(struct fleet *f, struct slice yaml, struct err *e);
+
+static int for_file(struct fleet *f, const char *yaml, object_action *act, struct err *e)
 {
     int r = 0;
 
     for (const char *end; r == 0 && (end = strstr(yaml, SEPARATOR)); yaml = end + strlen(SEPARATOR))
-        r = create(f, slice_of(yaml, (size_t)(end - yaml)), e);
-    return r ?: create(f, slice_str(yaml), e);
+        r = act(f, slice_of(yaml, (size_t)(end - yaml)), e);
+    return r ?: act(f, slice_str(yaml), e);
+}
+
+static int for_addons(struct fleet *f, object_action *act, struct err *e)
+{
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
+        if (kube_has_addon(&f->roster.settings, files[i].addon))
+            r = for_file(f, files[i].yaml, act, e);
+    return r;
 }
 
 static int set_up(struct fleet *f, void *ctx, struct err *e)
 {
     const struct settings *s = &f->roster.settings;
-    int r = kubernetes_check_api(f, &f->self, e) ?: create_all(f, kube_objects_base, e);
+    int r = kubernetes_check_api(f, &f->self, e) ?: for_file(f, kube_objects_base, create, e);
 
     r = r ?: kubernetes_add_node(f, &f->self, e) ?: balancer_publish(f, e);
     /* What a backup lacks, the operator has deleted. */
     if (f->stage == STAGE_RESTORING)
         return r;
-    for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
-        if (kube_has_addon(s, files[i].addon))
-            r = create_all(f, files[i].yaml, e);
+    r = r ?: for_addons(f, create, e);
     return r ?: kube_has_addon(s, ADDON_VAULT) ? secrets_connect_login(f, e) : 0;
 }
 
 int kubernetes_set_up(struct fleet *f, const void *ctx, struct err *e)
 {
     return fleet_retry(f, KUBE_START_WAIT_S, set_up, NULL, e);
+}
+
+static int update_all(struct fleet *f, void *ctx, struct err *e)
+{
+    return for_file(f, kube_objects_base, update, e) ?: for_addons(f, update, e);
+}
+
+int kubernetes_update_objects(struct fleet *f, struct err *e)
+{
+    if (!settings_have_kubernetes(&f->roster.settings))
+        return 0;
+    const int r = fleet_retry(f, KUBE_START_WAIT_S, update_all, NULL, e);
+    return r < 0 ? err_wrap(e, r, "update the fleet's objects in Kubernetes") : 0;
 }

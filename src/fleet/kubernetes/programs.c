@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/out_file.h"
 #include "base/shell.h"
+#include "base/utf8.h"
 #include "fleet/client/api.h"
 #include "fleet/core/kube_rules.h"
 #include "fleet/update/release_source.h"
@@ -61,13 +62,50 @@ static int check_source(const char *source, struct err *e)
                    "https:// or http://" LOOPBACK ":");
 }
 
+static const char *last_source(struct arena *a, const struct settings *s)
+{
+    return s->kubernetes.release ? text_member(a, s->kubernetes.release, "source") : KUBE_SOURCE;
+}
+
+int programs_find_patch(struct fleet *f, const char **which, const char *source, struct err *e)
+{
+    struct arena *a = &f->a;
+    const int minor = *which ? kube_minor_of_series(*which) : -1;
+    cleanup_buf struct buf body = {.max = TEXT_MAX};
+    struct http_download d = {0};
+
+    source = source ?: last_source(a, &f->roster.settings);
+    if (minor < 0 || check_source(source, e) < 0)
+        return minor < 0 ? 0 : ERR_USAGE;
+    http_download_to_buf(&d, &body);
+    d.url =
+        text_fmt(a, "%.*s/stable-1.%d.txt", SLICE_ARG(slice_trim(slice_str(source), "/")), minor);
+    d.tries = 3;
+    const int r = release_source_download(&d, &http_redirects_download, e);
+    /* A mirror may have only the programs. */
+    if (r < 0 && (d.status == 404 || d.status == 403) && minor == kube_minor(KUBE_TESTED)) {
+        fprintf(stderr,
+                "Warning: there is no %s, so " KUBE_TESTED " is taken, which may lack patches.\n",
+                d.url);
+        *which = KUBE_TESTED;
+        return 0;
+    }
+    if (r < 0)
+        return err_say(e, ERR_CONFIG,
+                       "download %s: %s; a whole version or a directory needs no such file", d.url,
+                       e->msg);
+    *which = text_copy(a, slice_trim(utf8_skip_mark(buf_slice(&body)), " \t\r\n"));
+    return kube_minor(*which) == minor
+               ? 0
+               : err_say(e, ERR_MALFORMED, "%s does not name a release of v1.%d", d.url, minor);
+}
+
 int programs_choose(struct fleet *f, const char *which, const char *source, struct settings *s,
                     struct err *e)
 {
     struct arena *a = &f->a;
     const char *version = text_fmt(a, "v%s", which + (*which == 'v'));
-    const char *last =
-        s->kubernetes.release ? text_member(a, s->kubernetes.release, "source") : KUBE_SOURCE;
+    const char *last = last_source(a, s);
 
     if (*which == '/') {
         s->kubernetes.dir = which;
@@ -77,12 +115,17 @@ int programs_choose(struct fleet *f, const char *which, const char *source, stru
     }
     if (kube_minor(version) < 0)
         return err_say(e, ERR_USAGE,
-                       "name Kubernetes by a version such as " KUBE_VERSION
+                       "name Kubernetes by a version such as " KUBE_VERSION " or " KUBE_TESTED
                        ", or by the absolute path of its programs");
     if (kube_minor(version) < KUBE_MINOR_MIN)
         return err_say(e, ERR_USAGE, "a fleet needs Kubernetes v1.%d or later", KUBE_MINOR_MIN);
     /* A version keeps its checksums, whichever source it comes from. */
     const bool known = slice_eq_str(json_get_str(s->kubernetes.release, "version"), version);
+    if (!known && kube_minor(version) > kube_minor(KUBE_TESTED))
+        fprintf(stderr,
+                "Note: Kubernetes %s is newer than " KUBE_VERSION
+                ", with which this release of stead was tested.\n",
+                version);
     s->kubernetes.release =
         known ? json_clone(a, s->kubernetes.release) : text_object(a, "version", version, NULL);
     json_set_cstr(s->kubernetes.release, "source", json_cstr(a, source ?: last));

@@ -11,11 +11,17 @@
 
 #include "fleet/machine/plan.h"
 
-#define KUBE_VERSION   "v1.34.3" /* The default is the release that the tests use. */
+/* The default is the newest patch of the minor version that the tests use. */
+#define KUBE_VERSION   "v1.34"
+#define KUBE_TESTED    "v1.34.3"
 #define KUBE_SOURCE    "https://dl.k8s.io/release"
 #define PROGRAMS_DIR   "/var/lib/stead-kubernetes"
 #define PROGRAMS_ROUTE "/v1/kubernetes/program"
 
+/* Replaces a minor version in *which, such as "1.34", by the newest patch that the source names.
+ * Any other text stays, as does NULL. source is as for programs_choose. Returns 0, ERR_USAGE,
+ * ERR_CONFIG if the source cannot be asked, or ERR_MALFORMED. */
+int programs_find_patch(struct fleet *f, const char **which, const char *source, struct err *e);
 /* Sets the directory and the release in s from a version or an absolute path. A source of NULL
  * means the last one, or KUBE_SOURCE. Nothing is requested. Returns 0 or ERR_USAGE. */
 int programs_choose(struct fleet *f, const char *which, const char *source, struct settings *s,

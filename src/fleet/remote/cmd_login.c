@@ -197,9 +197,14 @@ static int log_in(struct fleet *f, const struct options *o, char **args, struct 
     r = r ?: credentials_exchange(f, &c.server, c.ca_file, token, strcmp(method, "token") != 0, e);
     cleanup_close_p(&c.ca_fd);
     r = r ?: session_read(f, "login.json", &record, e);
-    if (r == 0)
-        print_login(f, record);
-    return r;
+    if (r < 0)
+        return r;
+    print_login(f, record);
+    const char *kubeconfig = session_file(f, "kubeconfig");
+    if (access(kubeconfig, F_OK) == 0)
+        fprintf(stderr, "For helm, k9s and other clients of Kubernetes: export KUBECONFIG='%s'\n",
+                kubeconfig);
+    return 0;
 }
 
 static int list(struct fleet *f, struct err *e)

@@ -15,6 +15,7 @@
 #include "fleet/config/files.h"
 #include "fleet/config/overlay.h"
 #include "fleet/core/identity.h"
+#include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/machine/guard.h"
 #include "fleet/machine/service.h"
@@ -308,6 +309,7 @@ static void observe_clients(struct fleet *f, bool patient, struct facts *facts)
         facts->client_failure = text_fmt(&f->a, "%s", e.msg);
     facts->warning = facts->warning ?: balancer_firewall_warning(f) ?: move_pods_warning(f);
     facts->warning = facts->warning ?: log_copier_warning(f) ?: log_source_warning(f);
+    facts->warning = facts->warning ?: drain_warning(f);
     set_warning(f, facts, "flanneld", own_complaint(f, "flannel"));
 }
 

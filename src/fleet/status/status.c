@@ -2,13 +2,15 @@
 
 #include "fleet/core/address.h"
 #include "fleet/core/balancers.h"
+#include "fleet/core/kube_rules.h"
 #include "fleet/core/rotation.h"
 #include "fleet/status/judge.h"
 #include "fleet/update/rollout.h"
 
-#define LOCK_LONG_S      HOUR_S       /* A reboot and its checks take minutes. */
-#define ROTATION_NOTED_S (90 * DAY_S) /* The old authority may stay trusted for years. */
-#define BACKUP_OLD_S     (2 * DAY_S)  /* The timer makes at least one a day. */
+#define LOCK_LONG_S         HOUR_S       /* A reboot and its checks take minutes. */
+#define ROTATION_NOTED_S    (90 * DAY_S) /* The old authority may stay trusted for years. */
+#define BACKUP_OLD_S        (2 * DAY_S)  /* The timer makes at least one a day. */
+#define END_OF_LIFE_NOTED_S (60 * DAY_S) /* It leaves time to try the next version. */
 /* An operator may have made the timer weekly, and copying a backup may take hours. */
 #define BACKUP_OVERDUE_S (7 * DAY_S + 6 * HOUR_S)
 
@@ -290,6 +292,22 @@ static void judge_rollout(struct judge *j)
     }
 }
 
+/* The version of programs in a directory of the operator's is not recorded. */
+static void judge_kubernetes_version(struct judge *j)
+{
+    const int minor = kube_minor(text_member(j->a, j->in->settings->kubernetes.release, "version"));
+    const int64_t left_s = minor < 0 ? INT64_MAX : kube_end_of_life_s(minor) - j->now_s;
+
+    if (left_s > END_OF_LIFE_NOTED_S)
+        return;
+    const char *when =
+        left_s > 0 ? text_fmt(j->a, "gets its last patch in about %s", status_span(j->a, left_s))
+                   : "no longer gets patches";
+    judge_add(j, j->notes, NULL, text_fmt(j->a, "Kubernetes 1.%d %s", minor, when),
+              text_fmt(j->a, "Make a backup, and type 'stead kubernetes upgrade 1.%d' on a server.",
+                       minor + 1));
+}
+
 /* A masked timer means that backups are made in another way. Release 0.3 reports no timer. */
 static bool backups_have_stopped(const struct judge *j, int64_t newest_s)
 {
@@ -403,6 +421,7 @@ enum health status_judge(struct arena *a, const struct status_input *in, struct 
     judge_backups(&j);
     judge_rotation(&j);
     judge_rollout(&j);
+    judge_kubernetes_version(&j);
     judge_floating(&j);
     judge_machines(&j);
     for (enum record_kind kind = 0; kind < RECORD_KINDS; kind++)

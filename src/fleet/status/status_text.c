@@ -3,6 +3,8 @@
 
 #include <fnmatch.h>
 
+#include "fleet/kubernetes/drain.h"
+
 #define ASK_ACME    "'stead vctl acme ls' there says why. Mend that, and type 'stead vctl acme retry'."
 #define IF_DELETED  "If its user was deleted, type 'stead repair' on a server."
 #define SEE_DELETED "See \"Deleted objects\" in docs/guides/troubleshooting.md."
@@ -53,6 +55,8 @@ const char *status_advice(const char *problem)
         {"*etcd has no server below *", FROM_COPY},
         {"* reports: the server * is refused*",
          "Remove it from its backend, or add it to the setting vulcand.allowServers."},
+        {DRAIN_WARNING "*", "Its reboot waits. Add a replica elsewhere, or relax the budget. The "
+                            "next try follows by itself."},
         {"its firewall was opened without *", "Type 'stead firewall --apply' there."},
         {"waiting for the application *cannot be checked*",
          "It may be well. Type 'stead doctor' there to see what keeps it from being checked."},
@@ -87,6 +91,8 @@ const char *status_advice(const char *problem)
         {PROBLEM_NOT_YET_VALID, RENEWED_IF_DATE_IS_RIGHT},
         {"cannot reach etcd: *permission denied",
          "A machine that is suspended or removed has no user in etcd. " IF_DELETED},
+        {"*permission denied; 'stead status' on another server shows *",
+         "If it was neither, its user in etcd was deleted: type 'stead repair' on another server."},
         {"* serves stale data: *permission denied*", IF_DELETED},
         {"cannot reach *",
          "If the servers are healthy, check the firewall, and 'stead doctor' there."},

@@ -119,6 +119,30 @@ static size_t check(const struct scene *s)
     return lines;
 }
 
+static void kubernetes_is_noted_before_its_end_of_life(void **state)
+{
+    static const struct {
+        const char *version, *note;
+    } cases[] = {
+        {"v1.34.3", "Kubernetes 1.34 no longer gets patches"},
+        {"v1.35.0", "Kubernetes 1.35 gets its last patch in about 41 days"},
+        {"v1.36.2", NULL},
+    };
+    const int64_t now_s = 1799971200; /* 2027-01-15 */
+    __attribute__((cleanup(arena_deinit))) struct arena a = {.max = ARENA_MAX};
+    struct machine self = {"a"};
+    struct json *status;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        const struct settings settings = {.kubernetes.release =
+                                              text_object(&a, "version", cases[i].version, NULL)};
+        (void)status_judge(&a, &(struct status_input){&settings, &self, .now_s = now_s}, &status);
+        const char *notes = text_copy(&a, json_text(&a, json_get(status, "notes")));
+        if (cases[i].note ? !strstr(notes, cases[i].note) : strstr(notes, "Kubernetes") != NULL)
+            fail_msg("%s: %s", cases[i].version, notes);
+    }
+}
+
 /* clang-format off */
 static void each_state_has_its_health_and_its_advice(void **state)
 {
@@ -294,6 +318,7 @@ static void a_thousand_workers_fit_on_a_screen(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(kubernetes_is_noted_before_its_end_of_life),
         cmocka_unit_test(each_state_has_its_health_and_its_advice),
         cmocka_unit_test(what_is_unknown_is_not_healthy),
         cmocka_unit_test(a_worker_speaks_only_for_itself_and_never_raw),

@@ -6,6 +6,7 @@
 #include "fleet/client/vault.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/window.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/status/regression.h"
 #include "fleet/trust/trust.h"
 #include "fleet/trust/trusted.h"
@@ -62,19 +63,27 @@ int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
 
     if (ro->dry_run || by_peers || !rolling_has_server(ro) || trusted_servers_unseal(f))
         return 0;
+    const bool has_copy = auto_unseal_get_shares(f, &shares, e) == 0;
     /* stead-remote@.service sets this variable. Nobody can answer a prompt there. */
-    if (getenv("STEAD_REMOTE_COMMAND"))
+    if (!has_copy && getenv("STEAD_REMOTE_COMMAND"))
         return err_say(e, ERR_CONFIG,
                        "in this fleet, a restart of vault needs the unseal keys, so nothing was "
                        "restarted: type the command as root on a server");
     int r = vault_state(f, &threshold, e);
     if (r >= 0 && r != VAULT_UNSEALED)
         return err_say(e, ERR_CONFIG, "vault is sealed: type 'stead unseal' first");
-    r = r < 0 ? r : vault_ask_shares(f, threshold, &shares, e);
+    r = r < 0 ? r : root_token_revoke(f, e);
     if (r < 0)
         return r;
+    r = has_copy ? root_token_make(f, shares, e) : ERR_USAGE;
+    /* After a rekey, the copy is out of date. */
+    if (r == ERR_USAGE) {
+        r = vault_ask_shares(f, threshold, &shares, e);
+        if (r < 0)
+            return r;
+        r = root_token_make(f, shares, e);
+    }
     ro->shares = shares;
-    r = root_token_revoke(f, e) ?: root_token_make(f, shares, e);
     if (r == ERR_USAGE)
         return err_say(e, ERR_CONFIG, "vault has refused the keys, so nothing was restarted: %s",
                        e->msg);

@@ -12,13 +12,14 @@ metadata: {name: "stead:flannel"}
 roleRef: {kind: ClusterRole, name: "stead:flannel"}
 subjects: [{kind: User, name: "stead:flannel"}]
 ---
-# A worker's agent uses kubelet's certificate to read its metrics, and to wait for the pods that it has evicted.
+# A worker's agent uses kubelet's certificate to read its metrics, to plan a drain, and to wait for the pods that it has evicted.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata: {name: "stead:nodes"}
 rules:
 - {apiGroups: [""], resources: [nodes/metrics], verbs: [get]}
 - {apiGroups: [apps], resources: [replicasets, statefulsets], verbs: [get]}
+- {apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

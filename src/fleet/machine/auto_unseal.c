@@ -1,0 +1,181 @@
+#include "fleet/machine/auto_unseal.h"
+
+#include "crypto/aead.h"
+#include "crypto/digest.h"
+#include "fleet/client/vault.h"
+#include "fleet/trust/prover.h"
+#include "tpm/seal.h"
+
+#define PERIOD_S 3600
+#define RETRY_S  60 /* Each try is audited, and may wait for the TPM. */
+
+/* Each copy has a new key, so the nonce is never used twice. */
+static const uint8_t nonce[AEAD_NONCE_BYTES];
+static const struct tpm_state any_state;
+
+int auto_unseal_check_value(const char *value, struct err *e)
+{
+    if (strcmp(value, "true") == 0 || strcmp(value, "false") == 0)
+        return 0;
+    return err_say(e, ERR_USAGE, "expected true or false");
+}
+
+int auto_unseal_check_settings(const struct settings *s, struct err *e)
+{
+    if (s->manual_unseal)
+        return err_say(e, ERR_USAGE, AUTO_UNSEAL_KEY " contradicts --manual-unseal");
+    if (s->trusted || s->trust.required)
+        return err_say(e, ERR_USAGE,
+                       AUTO_UNSEAL_KEY
+                       " would unseal a server that fails its attestation; with a "
+                       "trust policy, use the TPM seal of docs/reference/trust.md instead");
+    return 0;
+}
+
+bool auto_unseal_is_set(const struct settings *s)
+{
+    return slice_eq_str(settings_shared(s, AUTO_UNSEAL_KEY), "true");
+}
+
+static bool applies(const struct settings *s)
+{
+    return auto_unseal_is_set(s) && auto_unseal_check_settings(s, &(struct err){0}) == 0;
+}
+
+/* A TPM that cannot be used still counts, so that its failure never leaves the keys in clear. */
+static bool has_tpm(void)
+{
+    struct stat st;
+
+    return lstat(prover_device(), &st) == 0 || errno != ENOENT;
+}
+
+static int encrypt_with_tpm(struct fleet *f, struct slice plain, struct json **ret, struct err *e)
+{
+    uint8_t *key = arena_alloc(&f->a, TPM_SEAL_KEY_BYTES), policy[SHA256_BYTES];
+    uint8_t *encrypted = arena_alloc(&f->a, plain.n + AEAD_TAG_BYTES);
+    cleanup_tpm struct tpm *tpm = NULL;
+    struct tpm_sealed sealed = {0};
+
+    assert(key && encrypted);
+    crypto_random(key, TPM_SEAL_KEY_BYTES);
+    tpm_pcrs_policy_digest(&any_state.pcrs, policy);
+    int r = tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e)
+                ?: tpm_seal(tpm, policy, key, &sealed, e);
+    if (r < 0)
+        return r;
+    struct aead *cipher = aead_new(AEAD_AES_256_GCM, slice_of(key, TPM_SEAL_KEY_BYTES));
+    r = cipher ? aead_seal(cipher, nonce, SLICE_EMPTY, plain, encrypted) : -EIO;
+    aead_free(cipher);
+    if (r < 0)
+        return err_set(e, r, "encrypt the keys");
+    *ret = text_object(&f->a, "sealed_key", text_base64(&f->a, slice_of(sealed.p, sealed.n)),
+                       "encrypted",
+                       text_base64(&f->a, slice_of(encrypted, plain.n + AEAD_TAG_BYTES)), NULL);
+    return 0;
+}
+
+static int decrypt_with_tpm(struct fleet *f, const struct json *copy, struct json **ret,
+                            struct err *e)
+{
+    const struct slice object = text_member_base64(&f->a, copy, "sealed_key");
+    const struct slice encrypted = text_member_base64(&f->a, copy, "encrypted");
+    cleanup_tpm struct tpm *tpm = NULL;
+    struct tpm_sealed sealed = {object.n};
+
+    if (!object.n || object.n > sizeof sealed.p || encrypted.n <= AEAD_TAG_BYTES)
+        return err_say(e, ERR_MALFORMED, AUTO_UNSEAL_FILE " is damaged");
+    memcpy(sealed.p, object.p, object.n);
+    uint8_t *key = arena_alloc(&f->a, TPM_SEAL_KEY_BYTES), *plain = arena_alloc(&f->a, encrypted.n);
+    assert(key && plain);
+    int r = tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e)
+                ?: tpm_unseal(tpm, &sealed, &any_state, key, e);
+    if (r < 0)
+        return r;
+    struct aead *cipher = aead_new(AEAD_AES_256_GCM, slice_of(key, TPM_SEAL_KEY_BYTES));
+    r = cipher ? aead_open(cipher, nonce, SLICE_EMPTY, encrypted, plain) : -EIO;
+    aead_free(cipher);
+    if (r < 0 || json_parse(&f->a, slice_of(plain, encrypted.n - AEAD_TAG_BYTES), ret, NULL) < 0)
+        return err_say(e, ERR_MALFORMED, AUTO_UNSEAL_FILE " is damaged");
+    return 0;
+}
+
+int auto_unseal_get_shares(struct fleet *f, struct json **ret, struct err *e)
+{
+    if (!applies(&f->roster.settings) || (access(AUTO_UNSEAL_FILE, F_OK) < 0 && errno == ENOENT))
+        return err_say(e, ERR_NOT_FOUND, "this server has no copy of the unseal keys");
+    const struct json *copy = fleet_read_record(f, AUTO_UNSEAL_FILE);
+    *ret = json_get(copy, "keys");
+    return *ret ? 0 : decrypt_with_tpm(f, copy, ret, e);
+}
+
+/* It also notices a TPM that was added, removed or cleared. */
+static bool is_current(struct fleet *f, const struct json *shares)
+{
+    const bool is_encrypted = json_get(fleet_read_record(f, AUTO_UNSEAL_FILE), "encrypted") != NULL;
+    struct json *copied = NULL;
+
+    return is_encrypted == has_tpm() && auto_unseal_get_shares(f, &copied, &(struct err){0}) == 0 &&
+           json_equal(copied, shares);
+}
+
+static int save(struct fleet *f, const struct json *shares, struct err *e)
+{
+    struct json *copy = json_obj(&f->a);
+
+    json_set_cstr(copy, "keys", json_clone(&f->a, shares));
+    if (has_tpm() && encrypt_with_tpm(f, json_text(&f->a, shares), &copy, e) < 0)
+        return err_wrap(e, ERR_CONFIG, "seal the unseal keys with the TPM");
+    return fleet_write_record(f, AUTO_UNSEAL_FILE, copy, e);
+}
+
+int auto_unseal_sync(struct fleet *f, struct err *e)
+{
+    const struct settings *s = &f->roster.settings;
+    struct json *shares = NULL;
+
+    if (!applies(s)) {
+        const int r =
+            access(AUTO_UNSEAL_FILE, F_OK) == 0 ? fleet_remove_file(AUTO_UNSEAL_FILE, e) : 0;
+        return r ?: auto_unseal_is_set(s) ? auto_unseal_check_settings(s, e) : 0;
+    }
+    const int r = vault_get_shares(f, &shares, e);
+    return r < 0 || is_current(f, shares) ? r : save(f, shares, e);
+}
+
+int auto_unseal_sync_if_due(struct fleet *f, struct err *e)
+{
+    static struct err failure; /* Only the thread of the rounds calls this. */
+    const char *due_s = "0";
+
+    if (!applies(&f->roster.settings))
+        return auto_unseal_sync(f, e);
+    const bool has_tried = failure.code || access(AUTO_UNSEAL_FILE, F_OK) == 0;
+    if (!has_tried || fleet_read_file(f, AUTO_UNSEAL_DUE_FILE, &due_s, NULL) < 0 ||
+        strtoll(due_s, NULL, 10) <= fleet_uptime_s()) {
+        const int r = auto_unseal_sync(f, e);
+        /* An outage of vault is reported by the steps that meet it. */
+        if (fleet_is_transient(r))
+            return 0;
+        failure = r < 0 ? *e : (struct err){0};
+        due_s = text_fmt(&f->a, "%" PRId64, fleet_uptime_s() + (r < 0 ? RETRY_S : PERIOD_S));
+        (void)fleet_write_file(f, AUTO_UNSEAL_DUE_FILE, due_s, 0600, NULL, NULL);
+    }
+    return failure.code ? err_say(e, failure.code, AUTO_UNSEAL_KEY ": %s", failure.msg) : 0;
+}
+
+void auto_unseal_explain(void)
+{
+    if (has_tpm())
+        (void)fputs(
+            "Each server unseals vault by itself. This one's TPM guards the keys, so a copy of its "
+            "disk\n"
+            "does not open vault, but whoever has the whole machine can read all secrets.\n",
+            stderr);
+    else
+        (void)fputs("Each server unseals vault by itself. This one has no TPM, so the keys are in "
+                    "a file that only root\n"
+                    "can read. Whoever has its disk or a snapshot of it can read all secrets, also "
+                    "those in backups.\n",
+                    stderr);
+}

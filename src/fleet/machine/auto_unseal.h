@@ -1,0 +1,36 @@
+/*
+ * auto_unseal: a server's own copy of the unseal keys, with which it returns when no other can
+ * help.
+ *
+ * The copy exists only while the setting auto-unseal is true. If the machine has a TPM, the copy is
+ * encrypted with a key that only this TPM gives back. That key is bound to no boot state, because
+ * an update of the kernel or the firmware must not need a person.
+ */
+#ifndef FLEET_AUTO_UNSEAL_H
+#define FLEET_AUTO_UNSEAL_H
+
+#include "fleet/fleet.h"
+
+#define AUTO_UNSEAL_KEY  "auto-unseal"
+#define AUTO_UNSEAL_FILE STATE_DIR "/auto-unseal.json"
+/* It has the uptime at which the agent next compares the copy with vault's keys. */
+#define AUTO_UNSEAL_DUE_FILE RUN_DIR "/auto-unseal-due"
+
+/* Returns 0 for "true" and "false", and ERR_USAGE otherwise. */
+int auto_unseal_check_value(const char *value, struct err *e);
+/* Returns 0, or ERR_USAGE if the fleet's other settings forbid a copy. */
+int auto_unseal_check_settings(const struct settings *s, struct err *e);
+bool auto_unseal_is_set(const struct settings *s);
+
+/* Gives the keys of the copy as an array. Returns 0, ERR_NOT_FOUND if there is none or the settings
+ * want none, or why it cannot be opened. */
+int auto_unseal_get_shares(struct fleet *f, struct json **ret, struct err *e);
+/* Makes, renews or removes the copy, as the settings say. Only a removal works while vault is
+ * sealed. Returns 0, or a failure of vault, the TPM or the file. */
+int auto_unseal_sync(struct fleet *f, struct err *e);
+/* The same for the agent's rounds, which ask vault only once an hour. */
+int auto_unseal_sync_if_due(struct fleet *f, struct err *e);
+/* Prints what a copy on this server gives away. */
+void auto_unseal_explain(void);
+
+#endif

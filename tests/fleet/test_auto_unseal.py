@@ -1,0 +1,62 @@
+"""With auto-unseal, a lone server returns by itself. The tests build on each other."""
+import json
+
+import pytest
+
+from harness.fleet import Fleet, refusal, tpms, wait_problem, wait_ready
+from harness.machines import Machines
+
+pytestmark = pytest.mark.slow
+COPY = "/var/lib/stead-fleet/auto-unseal.json"
+
+
+@pytest.fixture(scope="module")
+def server():
+    with Machines() as machines:
+        a = machines.boot("a")
+        assert "contradicts --manual-unseal" in refusal(a, "stead init --auto-unseal --manual-unseal")
+        a.fleet = Fleet(a, "--services=none --auto-unseal 2>&1")
+        yield a
+
+
+def test_it_returns_after_a_power_cut_and_upgrades_without_keys(server):
+    assert "no TPM" in server.fleet.output and "can read all secrets" in server.fleet.output
+    assert server.sh(f"stat -c '%a %U' {COPY}") == "600 root"
+    server.fleet.vault(server, "kv put secret/kept v=1")
+    server.poweroff()
+    server.boot()
+    wait_ready(server)
+    assert server.fleet.vault(server, "kv get -field=v secret/kept") == "1"
+    assert "are healthy" in server.sh("stead upgrade </dev/null")
+
+
+def test_a_vault_that_the_operator_has_sealed_stays_sealed(server):
+    server.until('test "$(cat /run/stead-fleet/unsealed)" = $(systemctl show -P InvocationID stead-vault)')
+    server.fleet.vault(server, "operator seal")
+    wait_problem(server, "has been sealed")
+    server.fleet.unseal(server)
+    wait_ready(server)
+
+
+def test_turning_it_off_removes_the_keys(server):
+    assert "true or false" in refusal(server, "stead config set auto-unseal yes")
+    server.sh(f"stead config set auto-unseal false; test ! -e {COPY}; systemctl restart stead-vault")
+    wait_problem(server, "vault is sealed")
+    server.fleet.unseal(server)
+    wait_ready(server)
+
+
+def test_a_tpm_keeps_the_keys_off_the_disk_in_any_boot_state(server):
+    with tpms([server], certified=False):
+        assert "TPM guards the keys" in server.sh("stead config set auto-unseal true 2>&1")
+        copy = server.sh(f"cat {COPY}")
+        assert set(json.loads(copy)) == {"sealed_key", "encrypted"} and not any(key in copy for key in server.fleet.keys)
+        server.tpm.measure(7, b"another firmware")
+        server.sh("systemctl restart stead-vault")
+        wait_ready(server)
+    server.sh("systemctl restart stead-vault")
+    wait_problem(server, "copy of the keys.*TPM")
+    server.fleet.unseal(server)
+    wait_problem(server, "auto-unseal: seal the unseal keys with the TPM")
+    assert server.sh(f"cat {COPY}") == copy
+    server.sh(f"stead leave --end-fleet; test ! -e {COPY}")
