@@ -61,6 +61,14 @@ static void tell_state(struct kube_reflector *c)
     c->conf.on_state(c->conf.ctx, problem);
 }
 
+bool kube_reflector_is_watching(const struct kube_reflector *c)
+{
+    for (const struct follower *f = c->followers; f < c->followers + c->n; f++)
+        if (!f->current || !f->sync.watching)
+            return false;
+    return true;
+}
+
 static void become_current(struct follower *f)
 {
     f->current = true;

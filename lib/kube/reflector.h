@@ -39,6 +39,9 @@ int kube_reflector_new(const struct kube_reflector_conf *conf,
  * connection is kept. Returns 0 and a call of http_client.h, or why the token cannot be read. */
 int kube_reflector_send(struct kube_reflector *c, const struct http_ask *ask, bool is_last,
                         struct http_call **ret, struct err *e);
+/* Returns whether all collections are listed and being watched right now. Unlike on_state, it also
+ * tells of a list that is repeated without a failure. */
+bool kube_reflector_is_watching(const struct kube_reflector *c);
 /* Accepts NULL. It may be called from on_state and on_change, but not from a store's functions.
  * Afterwards no callback comes and no store is touched. The reflector frees itself while the loop
  * runs on. */

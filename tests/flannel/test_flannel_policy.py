@@ -73,7 +73,7 @@ def pod_object(name: str, node: str, *ips: str) -> dict[str, Any]:
 
 
 class Pod:
-    def __init__(self, host: Any, name: str, kubernetes: bool = True, uid: str = "") -> None:
+    def __init__(self, host: Any, name: str, kubernetes: bool = True, uid: str = "", namespace: str = "shop") -> None:
         """Without a UID, the plugin cannot name the pod to flanneld, as other plugins cannot."""
         self.net, plugins = host.lan.namespace(), pathlib.Path(program("flanneld")).parent / "rkt-plugins"
         self.net.shell("echo 0 >/proc/sys/net/ipv6/conf/default/accept_dad")
@@ -82,7 +82,7 @@ class Pod:
                 "delegate": {"isDefaultGateway": True, "hairpinMode": True} | ({"kubernetes": True} if kubernetes else {})}
         result = subprocess.check_output(input=json.dumps(conf).encode(), args=host.net.argv(
             "env", "CNI_COMMAND=ADD", f"CNI_CONTAINERID={name}", f"CNI_NETNS=/proc/{self.net.anchor.pid}/ns/net", "CNI_IFNAME=eth0",
-            f"CNI_ARGS=IgnoreUnknown=1;K8S_POD_NAMESPACE=shop;K8S_POD_NAME={name};K8S_POD_UID={uid}", f"CNI_PATH={plugins}", plugins / "flannel"))
+            f"CNI_ARGS=IgnoreUnknown=1;K8S_POD_NAMESPACE={namespace};K8S_POD_NAME={name};K8S_POD_UID={uid}", f"CNI_PATH={plugins}", plugins / "flannel"))
         self.ip, self.ip6 = (item["address"].split("/")[0] for item in json.loads(result)["ips"])
         self.object = pod_object(name, host.ip, self.ip, self.ip6)
 
@@ -212,6 +212,8 @@ def test_a_pod_has_its_rules_when_it_is_attached_and_waits_for_no_other(c: Clust
     free, new = Pod(c.host, "free", uid="u1"), Pod(c.host, "new", uid="u1")
     assert allowed(free, c.web) and allowed(c.web, free) and allowed(new, c.db) and dropped(new, c.web) and dropped(free, new)
     assert c.metric("starting_pods") == 1
+    # In a namespace without a policy, a pod does not even wait until the API has told of it.
+    assert allowed(Pod(c.host, "unheard", uid="u1", namespace="other"), c.web)
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
     struct attach *s = container_of(poll, struct attach, poll);
     struct request batch[BATCH_MAX];
     size_t n = 0;
+    bool is_updated = false;
 
     for (; n < BATCH_MAX; n++) {
         struct request *rq = &batch[n];
@@ -30,11 +31,14 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         if (rq->size < 0)
             break;
     }
-    if (n)
-        s->update(s);
     for (const struct request *rq = batch; rq < batch + n; rq++) {
-        const char *response =
-            s->obstacle(s, slice_of(rq->pod, (size_t)rq->size)) ?: SUBNET_ENV_POLICY_READY;
+        const struct slice pod = slice_of(rq->pod, (size_t)rq->size);
+        const char *response = s->obstacle_before(s, pod);
+        if (!response && !is_updated) {
+            s->update(s);
+            is_updated = true;
+        }
+        response = response ?: s->obstacle_after(s, pod) ?: SUBNET_ENV_POLICY_READY;
         (void)sendto(s->fd, response, strlen(response), 0, (const struct sockaddr *)&rq->from,
                      rq->from_size);
     }

@@ -11,12 +11,14 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-/* Set the two functions. */
+/* Set the three functions. Each obstacle is NULL, or why the pod "NAMESPACE/NAME/UID" has to wait.
+ */
 struct attach {
-    /* It brings the kernel's rules up to date, once for each batch of requests. */
+    /* It is cheap, and says whether all that the pod's rules depend on is known. */
+    const char *(*obstacle_before)(struct attach *s, struct slice pod);
+    /* It brings the kernel's rules up to date, at most once for each batch of requests. */
     void (*update)(struct attach *s);
-    /* It returns NULL if the pod "NAMESPACE/NAME/UID" has its rules, and otherwise why not. */
-    const char *(*obstacle)(struct attach *s, struct slice pod);
+    const char *(*obstacle_after)(struct attach *s, struct slice pod);
 
     uv_poll_t poll;
     int fd;

@@ -86,3 +86,22 @@ const struct pod *cluster_find_pod(const struct cluster *c, struct slice id)
     const struct pod *pod = map_get(&c->pods.objects.map, key);
     return pod && slice_eq_str(slice_skip(id, key.n + 1), pod->uid) ? pod : NULL;
 }
+
+bool cluster_may_isolate(const struct cluster *c, struct slice id)
+{
+    const uint8_t *slash = id.n ? memchr(id.p, '/', id.n) : NULL;
+    const struct slice namespace = slice_of(id.p, slash ? (size_t)(slash - id.p) : id.n);
+
+    map_for_each (it, &c->policies.objects.map)
+        if (slice_eq_str(namespace, ((const struct policy *)it->value)->namespace))
+            return true;
+    return false;
+}
+
+bool cluster_has_lease(const struct cluster *c, const struct pod *pod)
+{
+    for (size_t i = 0; i < c->leases.n; i++)
+        if (cluster_find_pod(c, slice_str(c->leases.v[i].pod)) == pod)
+            return true;
+    return false;
+}

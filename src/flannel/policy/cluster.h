@@ -44,5 +44,9 @@ void cluster_init(struct cluster *c, const char *node);
 void cluster_deinit(struct cluster *c);
 /* Returns the pod that "NAMESPACE/NAME/UID" names, or NULL. */
 const struct pod *cluster_find_pod(const struct cluster *c, struct slice id);
+/* Returns whether the namespace of that pod has any policy. */
+bool cluster_may_isolate(const struct cluster *c, struct slice id);
+/* Returns whether this host's CNI plugin has recorded an address for the pod. */
+bool cluster_has_lease(const struct cluster *c, const struct pod *pod);
 
 #endif

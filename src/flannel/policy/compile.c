@@ -61,14 +61,6 @@ static bool is_local(const struct cluster *c, const struct pod *p)
     return p->local;
 }
 
-static bool has_lease(const struct cluster *c, const struct pod *p)
-{
-    for (size_t i = 0; i < c->leases.n; i++)
-        if (cluster_find_pod(c, slice_str(c->leases.v[i].pod)) == p)
-            return true;
-    return false;
-}
-
 static void find_endpoints(struct compiler *c, enum family f)
 {
     struct endpoint *v = c->all.v;
@@ -236,9 +228,11 @@ static bool is_in_range(const struct policy_peer *peer, const struct ip *ip)
 static void add_tunnels(const struct cluster *c, const struct policy_peer *peer, enum family f,
                         struct buf *set)
 {
-    for (const struct node *n = c->nodes; n < c->nodes + c->n_nodes; n++)
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        const struct node *n = &c->nodes[i];
         if (is_in_range(peer, &n->address[f]) && !is_in_range(peer, &n->tunnel[f]))
             add_address(set, &n->tunnel[f], f);
+    }
 }
 
 static bool asks_for_program(const struct selector *s)
@@ -249,31 +243,31 @@ static bool asks_for_program(const struct selector *s)
     return false;
 }
 
-static bool runs_on(const struct program *program, const struct node *node)
+static void add_host(const struct cluster *c, const struct ip *host, enum family f, struct buf *set)
 {
-    const struct ip *hosts = (const void *)program->hosts.p;
-
-    for (size_t i = 0; i < program->hosts.n / sizeof *hosts; i++)
-        if (ip_eq(&hosts[i], &node->address[V4]) || ip_eq(&hosts[i], &node->address[V6]))
-            return true;
-    return false;
+    for (size_t i = 0; i < c->n_nodes; i++) {
+        const struct node *n = &c->nodes[i];
+        if (!ip_eq(host, &n->address[V4]) && !ip_eq(host, &n->address[V6]))
+            continue;
+        add_address(set, &n->address[f], f);
+        add_address(set, &n->tunnel[f], f);
+        return;
+    }
+    add_address(set, host, f);
 }
 
 static void add_programs(const struct cluster *c, const struct policy *p,
                          const struct policy_peer *peer, enum family f, struct buf *set)
 {
-    const char *labels = kube_store_get(&c->namespaces, "", SYSTEM_NAMESPACE);
-
-    if (!asks_for_program(peer->pods) || !has_namespace(p, peer, SYSTEM_NAMESPACE, labels))
+    if (!asks_for_program(peer->pods) ||
+        !has_namespace(p, peer, SYSTEM_NAMESPACE,
+                       kube_store_get(&c->namespaces, "", SYSTEM_NAMESPACE)))
         return;
-    for (const struct node *n = c->nodes; n < c->nodes + c->n_nodes; n++) {
-        bool selected = false;
-        for (const struct program *it = c->programs; it < c->programs + c->n_programs; it++)
-            selected |= selector_matches(peer->pods, it->labels) && runs_on(it, n);
-        if (!selected)
-            continue;
-        add_address(set, &n->address[f], f);
-        add_address(set, &n->tunnel[f], f);
+    for (const struct program *it = c->programs; it < c->programs + c->n_programs; it++) {
+        const struct ip *hosts = (const void *)it->hosts.p;
+        const size_t n = selector_matches(peer->pods, it->labels) ? it->hosts.n / sizeof *hosts : 0;
+        for (size_t i = 0; i < n; i++)
+            add_host(c, &hosts[i], f, set);
     }
 }
 
@@ -390,7 +384,7 @@ static void hold_unknown(struct compiler *c, struct rule rule)
     cleanup_buf struct buf others = {.max = SIZE_MAX};
 
     for (size_t i = 0; i < leases->n; i++)
-        if (!leases->v[i].pod)
+        if (!leases->v[i].pod || !cluster_may_isolate(c->cluster, slice_str(leases->v[i].pod)))
             add_address(&others, &leases->v[i].ip, rule.family);
     if (c->local.n) {
         rule.pod = match_of(c, rule.family, &c->local);
@@ -398,7 +392,7 @@ static void hold_unknown(struct compiler *c, struct rule rule)
     }
     if (others.n) {
         rule.pod = ruleset_match(c->out, rule.family, buf_slice(&others));
-        ruleset_add(c->out, rule, "pods outside Kubernetes");
+        ruleset_add(c->out, rule, "pods that no policy can select");
     }
     drop_network(c, &c->cluster->subnet[rule.family], rule, "an isolated pod is starting");
 }
@@ -428,9 +422,10 @@ static struct compile_counts survey(struct compiler *c)
         const struct pod *pod = it->value;
         bool isolated = false;
 
-        if (!is_local(c->cluster, pod))
+        const bool is_attached = pod->starting && cluster_has_lease(c->cluster, pod);
+        const bool starting = pod->starting && !is_attached;
+        if (!is_attached && !is_local(c->cluster, pod))
             continue;
-        const bool starting = pod->starting && !has_lease(c->cluster, pod);
         for (enum direction d = INGRESS; d < DIRECTIONS; d++)
             if (is_isolated(c, d, pod)) {
                 isolated = c->any_isolated[d] = true;

@@ -10,6 +10,8 @@
 #define REST_MAX_MS 1000
 /* While unknown addresses are held closed, a new pod outside Kubernetes waits up to this long. */
 #define LEASES_MS 250
+/* At a start, an earlier table stays this long while etcd has not told of the other hosts. */
+#define PEERS_WAIT_MS 60000
 
 #define POLICIES   "/apis/networking.k8s.io/v1/networkpolicies"
 #define NAMESPACES "/api/v1/namespaces"
@@ -91,20 +93,30 @@ static bool has_starting_pod(const struct cluster *c)
     return false;
 }
 
-static void read_host(struct enforcer *n, struct err *e)
+static void read_leases(struct enforcer *n, struct err *e)
 {
     struct cluster *c = &n->cluster;
     struct cni_leases leases = {0};
+    /* Without a policy, no pods are followed and no addresses matter. */
+    const int r =
+        c->pods.listed ? cni_leases_read(n->host->options->policy_cni_dir, &leases, e) : 0;
 
-    if (n->leases_are_due || has_starting_pod(c)) {
-        /* Without a policy, no pods are followed and no addresses matter. */
-        if (c->pods.listed)
-            (void)cni_leases_read(n->host->options->policy_cni_dir, &leases, e);
-        n->changed |= !cni_leases_equal(&leases, &c->leases);
-        cni_leases_deinit(&c->leases);
-        c->leases = leases;
-        n->leases_are_due = !c->pods.listed;
+    n->leases_are_due = !c->pods.listed || r < 0;
+    if (r < 0 && leases.n == 0) {
+        cni_leases_deinit(&leases);
+        return;
     }
+    n->changed |= !cni_leases_equal(&leases, &c->leases);
+    cni_leases_deinit(&c->leases);
+    c->leases = leases;
+}
+
+static void read_host(struct enforcer *n, struct err *e)
+{
+    struct cluster *c = &n->cluster;
+
+    if (n->leases_are_due || has_starting_pod(c))
+        read_leases(n, e);
     for (enum family f = V4; f < FAMILIES; f++) {
         const struct cidr subnet = holds_subnet(n->host) ? n->host->self.subnet[f] : c->subnet[f];
 
@@ -151,7 +163,9 @@ static void update(uv_timer_t *timer)
     const uint64_t began_ms = uv_now(timer->loop);
     n->leases_are_due |= n->cluster.urgent || began_ms >= n->check_at_ms;
     n->cluster.urgent = false;
-    if (follow_pods(n))
+    e = n->socket_failure;
+    const bool awaits_peers = n->cluster.n_nodes == 0 && began_ms < n->peers_due_ms;
+    if (follow_pods(n) && !awaits_peers)
         enforce(n, &e);
     if (n->policies.failure.code || n->pods.failure.code)
         e = n->policies.failure.code ? n->policies.failure : n->pods.failure;
@@ -178,19 +192,33 @@ static void update_for_plugins(struct attach *attach)
     update(&n->timer);
 }
 
-static const char *obstacle_of(struct attach *attach, struct slice id)
+static const char *missing_object(struct attach *attach, struct slice id)
 {
     const struct enforcer *n = container_of(attach, struct enforcer, attach);
     const struct cluster *c = &n->cluster;
 
     /* A list that is out of date may lack the very policy that isolates this pod. */
-    if (!n->policies.current || !c->policies.listed)
+    if (!kube_reflector_is_watching(n->policies.reflector))
         return n->policies.failure.code ? n->policies.failure.msg
                                         : "flanneld is listing the policies";
-    if (c->policies.objects.map.n == 0)
+    if (!cluster_may_isolate(c, id) || (c->namespaces.listed && cluster_find_pod(c, id)))
         return NULL;
-    if (!c->namespaces.listed || !cluster_find_pod(c, id))
-        return n->pods.failure.code ? n->pods.failure.msg : "flanneld has not heard of the pod";
+    return n->pods.failure.code ? n->pods.failure.msg : "flanneld has not heard of the pod";
+}
+
+static const char *missing_rule(struct attach *attach, struct slice id)
+{
+    const struct enforcer *n = container_of(attach, struct enforcer, attach);
+    const struct cluster *c = &n->cluster;
+    const struct pod *pod = cluster_find_pod(c, id);
+
+    if (!cluster_may_isolate(c, id))
+        return NULL;
+    if (!pod || n->changed)
+        return "flanneld has not made the rules yet";
+    /* While an isolated pod starts without a known address, all unknown ones are closed. */
+    if (!cluster_has_lease(c, pod) && !(pod->local && pod->starting))
+        return "flanneld finds no address of the pod in its --network-policy-cni-dir";
     return n->filter.installed || !n->filter.wanted.n ? NULL : n->problem.msg;
 }
 
@@ -246,7 +274,8 @@ int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[
                                "run `nft delete table inet " FILTER_TABLE "`");
         return 0;
     }
-    *n = (struct enforcer){.host = h, .filter.fd = -1, .attach = {update_for_plugins, obstacle_of}};
+    *n = (struct enforcer){
+        .host = h, .filter.fd = -1, .attach = {missing_object, update_for_plugins, missing_rule}};
     cluster_init(&n->cluster, h->options->policy_node);
     memcpy(n->cluster.subnet, subnet, sizeof n->cluster.subnet);
     uv_timer_init(h->loop, &n->timer);
@@ -254,11 +283,13 @@ int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[
     const int r = watch(n, &n->policies, &policies, 1);
     if (r < 0)
         return err_say(e, r, "--network-policy-api: %s", n->policies.failure.msg);
-    struct err why = {0};
-    h->has_policy_socket = attach_start(&n->attach, h->loop, h->options->subnet_file, &why) == 0;
+    /* Rules that are made without the other hosts would cut those off from pods that run. */
+    if (filter_table_exists())
+        n->peers_due_ms = uv_now(h->loop) + PEERS_WAIT_MS;
+    h->has_policy_socket =
+        attach_start(&n->attach, h->loop, h->options->subnet_file, &n->socket_failure) == 0;
     if (!h->has_policy_socket)
-        log_warn(FLANNELD, "pods will not wait for their network policies",
-                 LOG_STR("error", why.msg));
+        err_wrap(&n->socket_failure, ERR_CONFIG, "new pods do not wait for them");
     return 0;
 }
 

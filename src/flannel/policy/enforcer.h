@@ -2,7 +2,8 @@
  * enforcer: follows Kubernetes' network policies, and keeps the host's filter up to date.
  *
  * It follows pods and namespaces only while there is a policy. The kernel's table changes only on
- * the basis of complete lists, and outlasts the process. None of this waits for etcd.
+ * the basis of complete lists, and outlasts the process. None of this waits for etcd for over a
+ * minute.
  */
 #ifndef FLANNEL_POLICY_ENFORCER_H
 #define FLANNEL_POLICY_ENFORCER_H
@@ -27,13 +28,14 @@ struct enforcer {
     struct cluster cluster;
     struct filter filter;
     struct attach attach;
+    struct err socket_failure;
     struct enforcer_watch policies, pods;
     struct compile_counts counts;
     uint64_t invalid; /* Policies that are not understood. */
     bool changed;     /* The cluster has changed since the ruleset was made. */
     bool leases_are_due;
     uv_timer_t timer;
-    uint64_t rest_until_ms, check_at_ms;
+    uint64_t rest_until_ms, check_at_ms, peers_due_ms;
 };
 
 /* Starts the zeroed enforcer if the flags ask for it. subnet is the host's until it has a lease.

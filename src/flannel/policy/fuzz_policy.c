@@ -13,6 +13,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     cluster_init(&c, "here");
     c.subnet[V4] = (struct cidr){{AF_INET, {10}}, 24};
+    c.nodes = xcalloc(++c.n_nodes, sizeof *c.nodes);
+    c.nodes[0] = (struct node){{{AF_INET, {192, 0, 2, 1}}}, {{AF_INET, {10, 0, 1}}}};
+    c.leases.v = xcalloc(++c.leases.n, sizeof *c.leases.v);
+    c.leases.v[0] = (struct cni_lease){{AF_INET, {10, 0, 0, 2}}, xstrdup("a/a/")};
     for (; rest.n && json_parse_front(&a, &rest, &json, NULL) == 0; arena_reset_wipe(&a)) {
         const struct slice kind = json_get_str(json, "kind");
         struct kube_store *store = slice_eq_str(kind, "Pod")         ? &c.pods
