@@ -91,10 +91,17 @@ def test_routes_that_need_no_secret_serve_while_secrets_cannot_be_listed(new_vul
     cluster.put("ingresses", ingress("tls.test", "web", tls=[{"hosts": ["tls.test"], "secretName": "tls"}]))
     cluster.put("gateways", gateway("edge", port))
     cluster.put("httproutes", http_route("route.test", "edge", "web"))
+    # Its listener demands client certificates, beside an Ingress for any host.
+    admin = gateway("admin", cluster.https)
+    admin["spec"]["listeners"][0] |= {"protocol": "HTTPS", "hostname": "admin.test", "tls": {"certificateRefs": [{"name": "tls"}]}}
+    admin["spec"]["tls"] = {"frontend": {"default": {"validation": {"caCertificateRefs": [{"kind": "ConfigMap", "name": "ca"}]}}}}
+    cluster.put("configmaps", {"metadata": {"namespace": "default", "name": "ca"}, "data": {"ca.crt": pki.ca.read_text()}})
+    cluster.put("gateways", admin)
+    cluster.put("ingresses", ingress("", "web") | {"metadata": {"namespace": "default", "name": "any"}})
     cluster.refuse("secrets")
     assert "only routes without Secrets" in new_vulcand(*cluster.flags).log
     assert status("plain.test") == status("route.test", port) == 200
-    assert status("guarded.test") >= 500
+    assert status("guarded.test") >= 500 and [cluster.https_status(host) for host in ("admin.test", "other.test")] == [503, 200]
     asked = len(cluster.asked("secrets"))
     until(lambda: len(cluster.asked("secrets")) > asked)
     assert {request.method for request in cluster.asked("")} == {"GET"}

@@ -120,6 +120,16 @@ static bool can_merge(const struct json *a, const struct json *b)
            json_equal(tree_at(a, "tls"), tree_at(b, "tls"));
 }
 
+/* Without its certificate, the listener cannot ask for the clients' certificates. So their requests
+ * must not fall to a wider route. */
+static void close_host(struct task *t, const struct json *listener, const char *local)
+{
+    const char *host = tree_text(listener, "hostname");
+
+    (void)frontend_put(t, 0, route_at(t, local, host), &(struct rank){*local != ':', host, ""},
+                       draft_responding(t, listener_traffic(listener), 503));
+}
+
 /* A listener without a certificate claims its name too, so that nobody takes it meanwhile. */
 static void claim(struct sharing *s, struct json *listener, const char *local)
 {
@@ -143,6 +153,8 @@ static void claim(struct sharing *s, struct json *listener, const char *local)
             map_put(&s->names, name, listener);
         if (!verdict_failure(listener, "Programmed"))
             tree_append(t->a, listener, "locals", json_cstr(t->a, local));
+        else if (tree_is(listener, "tls.mode", "require") && *tree_text(listener, "hostname"))
+            close_host(t, listener, local);
     }
 }
 
