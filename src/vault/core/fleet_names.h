@@ -9,7 +9,8 @@
 
 #include "io/lookup.h"
 
-/* It is like lookup for SOCK_STREAM, but gives only the first address of a name of the fleet. */
+/* It is like lookup for SOCK_STREAM. A name of the fleet has IPv6 addresses only if it has no
+ * others. */
 int fleet_names_lookup(const char *host, const char *port, uint64_t deadline_ns,
                        struct addrinfo **ret);
 
