@@ -118,6 +118,8 @@ def test_a_server_that_was_off_puts_back_the_newest_settings_and_not_its_own(sit
     a.sh("stead config set backup-s3-region eu-west-1")
     site.b.until("grep backup-s3-region /var/lib/stead-fleet/roster.json")
     a.sh("stead etcdctl del /stead/fleet/settings")
+    for server in a, site.b:
+        server.until(f"curl -sk --cert /etc/stead/pki/machine.pem https://{server.address}:2390/v1/roster -d {{}} | grep 'cannot read from etcd'")
     c.sh("! grep backup-s3-region /var/lib/stead-fleet/roster.json")
     assert "etcd has the fleet's settings again" in c.sh("stead repair")
     assert "backup-s3-region" in a.sh("stead etcdctl get /stead/fleet/settings")

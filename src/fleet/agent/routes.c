@@ -52,6 +52,13 @@ static int roster(struct fleet *f, const struct request *rq, struct json **ret, 
     return 0;
 }
 
+/* It may be out of date. It is asked for when etcd has lost the roster. */
+static int roster_copy(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    *ret = roster_json(rq->a, &f->roster, rq->caller);
+    return 0;
+}
+
 static int report(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     *ret = report_make_json(f, report_kind_of(rq->body));
@@ -409,6 +416,7 @@ static const struct route routes[] = {
     {"/v1/join", join, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/leave", leave, CALLER_ANYONE, QUEUE_STRANGERS, .servers_only = true},
     {"/v1/roster", roster, CALLER_MACHINE, QUEUE_NONE, .servers_only = true},
+    {ROSTER_COPY_ROUTE, roster_copy, CALLER_SERVER, QUEUE_NONE, .servers_only = true},
     {"/v1/webhook", webhook, CALLER_SERVER, QUEUE_NONE, .servers_only = true},
     {"/v1/report", report, CALLER_MACHINE, QUEUE_REPORTS},
     {"/v1/probe-pod", probe_pod, CALLER_MACHINE, QUEUE_PODS},

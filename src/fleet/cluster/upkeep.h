@@ -33,5 +33,6 @@ int upkeep_check_logins(struct fleet *f, struct err *e);
 
 /* A machine's agent responds to this path with the "certificate" of its MACHINE_FILE. */
 #define CERTIFICATE_ROUTE "/v1/certificate"
+#define ROSTER_COPY_ROUTE "/v1/roster-copy"
 
 #endif

@@ -46,10 +46,13 @@ static void take_newest_roster(struct fleet *f)
 {
     size_t n = 0;
     const struct report *responses =
-        report_gather_path(f, ROLE_SERVER, "/v1/roster", API_TIMEOUT_MS, &n);
+        report_gather_path(f, ROLE_SERVER, ROSTER_COPY_ROUTE, API_TIMEOUT_MS, &n);
 
     for (const struct report *r = responses; r < responses + n; r++) {
         struct roster copy;
+        if (r->failure && strcmp(r->machine->name, f->self.name) != 0)
+            fprintf(stderr, "Warning: %s may have a newer copy of the settings and records: %s\n",
+                    r->machine->name, r->failure);
         if (r->failure || roster_read(&f->a, json_clone(&f->a, r->json), &copy, NULL) < 0)
             continue;
         if (strcmp(copy.settings.id, f->roster.settings.id) == 0 &&
@@ -63,9 +66,12 @@ static void restore_rights(struct fleet *f)
 {
     struct err e = {0};
 
-    take_newest_roster(f);
+    if (registry_refresh(f, NULL, &e) == ERR_CONFIG)
+        take_newest_roster(f);
     int r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
-    r = r ?: upkeep_restore_users(f, &e) ?: trust_restore_policy(f, &e) ?: upkeep_restore_pod_network(f, &e);
+    if (r == 0 && trust_restore_policy(f, &e) < 0)
+        fprintf(stderr, "Warning: the trust policy was not put back: %s\n", e.msg);
+    r = r ?: upkeep_restore_users(f, &e) ?: upkeep_restore_pod_network(f, &e);
     if (r > 0)
         puts("etcd has flannel's configuration again, from this server's copy.");
     r = MIN(r, 0) ?: upkeep_vault(f, &e);

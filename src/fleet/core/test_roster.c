@@ -225,6 +225,7 @@ static void requests_are_authorized_by_key_and_role(void **state)
         {"/v1/report", KEY("9"), ERR_USER_NOT_FOUND},
         {"/v1/sign", KEY("2"), 0},
         {"/v1/shares", KEY("2"), ERR_PERMISSION_DENIED},
+        {"/v1/roster-copy", KEY("2"), ERR_PERMISSION_DENIED},
         {"/v1/restart", KEY("2"), ERR_PERMISSION_DENIED},
         {"/v1/unseal", KEY("2"), ERR_PERMISSION_DENIED},
         {"/v1/shares", KEY("4"), ERR_USER_NOT_FOUND},
