@@ -20,7 +20,7 @@ def server():
 
 
 def test_it_returns_after_a_power_cut_and_upgrades_without_keys(server):
-    assert "no TPM" in server.fleet.output and "can read all secrets" in server.fleet.output
+    assert "a has no TPM" in server.fleet.output and "read all secrets" in server.fleet.output
     assert server.sh(f"stat -c '%a %U' {COPY}") == "600 root"
     server.fleet.vault(server, "kv put secret/kept v=1")
     server.poweroff()
@@ -38,6 +38,19 @@ def test_a_vault_that_the_operator_has_sealed_stays_sealed(server):
     wait_ready(server)
 
 
+def test_after_a_rekey_the_new_keys_are_needed_once(server):
+    nonce = json.loads(server.fleet.vault(server, "operator rekey -init -key-shares=3 -key-threshold=2 -format=json"))["nonce"]
+    for key in server.fleet.keys[:3]:
+        said = server.fleet.vault(server, f"operator rekey -nonce={nonce} -format=json -", stdin=key)
+    server.fleet.keys = json.loads(said)["keys_base64"]
+    server.sh("systemctl restart stead-vault")
+    wait_problem(server, "is from before a rekey")
+    server.fleet.unseal(server)
+    server.until(f"grep -F '{server.fleet.keys[0]}' {COPY}")
+    server.sh("systemctl restart stead-vault")
+    wait_ready(server)
+
+
 def test_turning_it_off_removes_the_keys(server):
     assert "true or false" in refusal(server, "stead config set auto-unseal yes")
     server.sh(f"stead config set auto-unseal false; test ! -e {COPY}; systemctl restart stead-vault")
@@ -48,7 +61,7 @@ def test_turning_it_off_removes_the_keys(server):
 
 def test_a_tpm_keeps_the_keys_off_the_disk_in_any_boot_state(server):
     with tpms([server], certified=False):
-        assert "TPM guards the keys" in server.sh("stead config set auto-unseal true 2>&1")
+        assert "a has a TPM" in server.sh("stead config set auto-unseal true 2>&1")
         copy = server.sh(f"cat {COPY}")
         assert set(json.loads(copy)) == {"sealed_key", "encrypted"} and not any(key in copy for key in server.fleet.keys)
         server.tpm.measure(7, b"another firmware")
@@ -58,5 +71,6 @@ def test_a_tpm_keeps_the_keys_off_the_disk_in_any_boot_state(server):
     wait_problem(server, "copy of the keys.*TPM")
     server.fleet.unseal(server)
     wait_problem(server, "auto-unseal: seal the unseal keys with the TPM")
+    assert "the TPM is gone" in refusal(server, "rm /etc/stead/tpm; stead config set auto-unseal true")
     assert server.sh(f"cat {COPY}") == copy
     server.sh(f"stead leave --end-fleet; test ! -e {COPY}")

@@ -69,16 +69,20 @@ def test_a_secrets_files_have_the_pods_group_and_a_url(site):
 
 def test_a_policy_names_the_fleets_programs_as_the_guide_shows(site):
     a = site.a
-    # The pod is a web server, so vault's message shows whether it has been reached.
-    database = (f"echo 'nameserver 10.0.0.254' >/etc/resolv.conf; echo password | VAULT_TOKEN={site.fleet.root_token} stead kubernetes database "
-                "default/shop 'postgresql://owner@web.default.svc.cluster.local:80/shop?connect_timeout=2'")
+    # This pod stands for a database, and logs each connection.
+    database = web_pod("db", nodeName="w")
+    database["spec"]["containers"][0]["command"] = ["sh", "-c", "while :; do busybox nc -l -p 5432 </dev/null >/dev/null && echo called; done"]
+    create(a, database, thing("v1", "Service", "db", selector=dict(app="db"), ports=[dict(port=5432)]))
     create(a, thing("networking.k8s.io/v1", "NetworkPolicy", "closed", podSelector={}))
     a.until(f"! {PAGE}")
     [policy] = [text for text in re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/guides/kubernetes.md").read_text(), re.S) if "stead/program" in text]
     a.sh("stead kubectl create -f -", stdin=policy)
     a.until(PAGE)
-    said = refusal(a, database)
-    assert "10.96." in said, said
+    wait_for_pods(a, "db")
+    # The machine's own name server knows no cluster.
+    a.until(f"""echo 'nameserver 10.0.0.254' >/etc/resolv.conf; export VAULT_TOKEN={site.fleet.root_token}
+                ! echo password | stead kubernetes database default/shop postgresql://owner@db.default.svc.cluster.local/shop
+                stead kubectl logs db | grep called""")
     # A pod that never starts holds up no other.
     stuck = web_pod("stuck", dict(volumeMounts=[dict(name="v", mountPath="/v")]), nodeName="w", volumes=[dict(name="v", configMap=dict(name="typo"))])
     hook = dict(postStart=dict(exec=dict(command=["busybox", "timeout", "8", "busybox", "nslookup", "-type=a", "web.default.svc.cluster.local"])))
@@ -86,7 +90,7 @@ def test_a_policy_names_the_fleets_programs_as_the_guide_shows(site):
            web_pod("hooked", dict(lifecycle=hook), nodeName="w"))
     wait_for_pods(a, "hooked")
     assert a.sh("stead kubectl get pod hooked -o jsonpath={..restartCount}") == "0"
-    a.sh("stead kubectl delete pod stuck hooked --wait=false")
+    a.sh("stead kubectl delete pod db stuck hooked --wait=false")
 
 
 def test_a_drain_that_a_budget_forbids_evicts_nothing_and_bound_pods_go_last(site):
@@ -128,9 +132,13 @@ def test_an_upgrade_updates_the_fleets_objects_but_not_the_operators_changes(sit
     # The fleet's own requests count as those of the manager "unknown".
     a.sh("""stead kubectl patch clusterrole stead:nodes --field-manager=unknown --type=json -p '[{"op": "remove", "path": "/rules/2"}]'
             stead kubectl patch clusterrole stead:csi --type=json -p '[{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]'
+            stead kubectl delete clusterrole stead:vault-accounts
             stead kubectl delete validatingadmissionpolicybinding stead-csi""")
-    said = a.sh("stead kubernetes upgrade v1.34.99 2>&1", timeout=900)
-    assert re.findall(r"The (.*) is not updated, because (.*) has", said) == [("ClusterRole stead:csi", "kubectl-patch")]
+    # A mirror that is out of date does not take the fleet back.
+    said = a.sh("echo v1.34.3 >/srv/stable-1.34.txt; stead kubernetes upgrade 1.34 2>&1", timeout=900)
+    assert "runs from /var/lib/stead-kubernetes/v1.34.99" in said
+    assert re.findall(r"the (.*) is not updated: (.*)", said) == [("ClusterRole stead:csi", "kubectl-patch has changed it")]
+    a.sh("stead kubectl get clusterrole stead:vault-accounts")
     assert "poddisruptionbudgets" in a.sh("stead kubectl get clusterrole stead:nodes -o yaml")
     assert "update" in a.sh("stead kubectl get clusterrole stead:csi -o jsonpath={.rules}")
     assert "stead-csi" not in a.sh("stead kubectl get validatingadmissionpolicybindings")

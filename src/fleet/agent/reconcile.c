@@ -36,6 +36,8 @@
 
 /* It names the process of vault that is left to the operator if it is sealed. */
 #define UNSEALED_FILE RUN_DIR "/unsealed"
+/* It names the process of vault that has refused this server's own copy of the keys. */
+#define COPY_REFUSED_FILE RUN_DIR "/unseal-copy-refused"
 
 struct round {
     struct fleet *f;
@@ -45,48 +47,59 @@ struct round {
     struct members members; /* Only if confirmed. */
 };
 
-/* The other servers' keys are the current ones. A server that they refuse does not use its own
- * copy. */
-static int get_shares(struct fleet *f, struct json **ret, const char **ret_source, struct err *e)
+/* The refusal of keys from before a rekey is noted in that file, because each further attempt would
+ * reset the operator's own. */
+static int unseal_with(struct fleet *f, const struct json *shares, const char *source,
+                       const char *refused_file, const char *process, struct err *e)
 {
-    struct json *response = NULL;
-    struct err why = {0};
-    const int r = prover_call_servers(f, "/v1/shares", NULL, &response, e);
+    const int r = vault_unseal(f, shares, e);
 
-    *ret = json_get(response, "keys");
-    *ret_source = "the other servers' keys";
-    if (r == 0 || r == ERR_USER_NOT_FOUND)
-        return r;
-    *ret_source = "this server's copy of the keys";
-    const int own = auto_unseal_get_shares(f, ret, &why);
-    if (own == ERR_NOT_FOUND)
-        return r;
-    return own < 0 ? err_say(e, own, "%s: %s", *ret_source, why.msg) : 0;
-}
-
-static int unseal_with_shares(struct fleet *f, const char *process, struct err *e)
-{
-    struct json *shares = NULL;
-    const char *source = "";
-    int r = get_shares(f, &shares, &source, e);
-
-    if (r < 0)
-        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (%s)", e->msg);
-    r = vault_unseal(f, shares, e);
-    /* The keys are from before a rekey. Each further attempt would reset the operator's own. */
     if (r == ERR_USAGE && vault_state(f, NULL, &(struct err){0}) == VAULT_SEALED)
-        (void)fleet_write_file(f, UNSEALED_FILE, process, 0600, NULL, NULL);
+        (void)fleet_write_file(f, refused_file, process, 0600, NULL, NULL);
     if (r < 0)
-        return err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (with %s: %s)", source,
-                       e->msg);
+        return err_wrap(e, r, "with %s", source);
     log_info("agent", "unsealed vault", LOG_STR("with", source));
     return 0;
+}
+
+/* Leaves e as it is and returns `failure` if there is no copy to try. */
+static int unseal_from_copy(struct fleet *f, const char *process, int failure, struct err *e)
+{
+    static const char source[] = "this server's copy of the keys";
+    struct json *shares = NULL;
+    struct err why = {0};
+    const char *refused_by;
+
+    if (fleet_read_file(f, COPY_REFUSED_FILE, &refused_by, NULL) == 0 &&
+        strcmp(refused_by, process) == 0)
+        return err_say(e, ERR_SEALED, "%s is from before a rekey", source);
+    const int r = auto_unseal_get_shares(f, &shares, &why);
+    if (r < 0)
+        return r == ERR_NOT_FOUND ? failure : err_say(e, r, "%s: %s", source, why.msg);
+    return unseal_with(f, shares, source, COPY_REFUSED_FILE, process, e);
+}
+
+/* The other servers' keys are the current ones. A server that they do not know uses no copy. */
+static int unseal_with_shares(struct fleet *f, const char *process, struct err *e)
+{
+    struct json *response = NULL;
+    int r = prover_call_servers(f, "/v1/shares", NULL, &response, e);
+
+    if (r == 0)
+        r = unseal_with(f, json_get(response, "keys"), "the other servers' keys", UNSEALED_FILE,
+                        process, e);
+    else if (r != ERR_USER_NOT_FOUND)
+        r = unseal_from_copy(f, process, r, e);
+    return r < 0 ? err_say(e, ERR_SEALED, "vault is sealed: type 'stead unseal' (%s)", e->msg) : 0;
 }
 
 static int unseal(struct round *round, struct err *e)
 {
     struct fleet *f = round->f;
     const char *before = "", *after = "", *seen = "";
+
+    /* If this fails, the upkeep of vault reports it. */
+    (void)auto_unseal_remove_if_off(f, &(struct err){0});
     int r = unit_show(f, VAULT_UNIT, "InvocationID", &before, e) ?: vault_probe(f, e);
 
     round->sealed = r != VAULT_UNSEALED;
@@ -127,9 +140,6 @@ static int fetch_roster(struct fleet *f, struct err *e)
         return r;
     if (strcmp(roster.settings.id, f->roster.settings.id) != 0)
         return err_say(e, ERR_CONFIG, "a server has sent the roster of another fleet");
-    /* That server may have been off for long. If etcd has lost the roster, only copies are left. */
-    if (roster.revision && roster.revision < f->roster.revision)
-        return 0;
     cleanup_shared_lock int lock = fleet_lock_shared("roster", API_TIMEOUT_MS, e);
     f->roster = roster;
     return lock < 0 ? lock : fleet_save_roster(f, e);
@@ -340,7 +350,11 @@ static int keep_up_etcd(struct round *round, struct err *e)
 
 static int keep_up_vault(struct round *round, struct err *e)
 {
-    return upkeep_vault_if_due(round->f, e) ?: auto_unseal_sync_if_due(round->f, e);
+    struct err why = {0};
+    const int r = upkeep_vault_if_due(round->f, e),
+              copied = auto_unseal_sync_if_due(round->f, &why);
+
+    return r ?: copied < 0 ? err_say(e, copied, "%s", why.msg) : 0;
 }
 
 static int rotate_ca(struct round *round, struct err *e)

@@ -145,18 +145,6 @@ static void print_result(const struct fleet *f, const struct options *o,
                    *role);
 }
 
-/* The other servers follow within a round. */
-static int follow_auto_unseal(struct fleet *f, struct err *e)
-{
-    const int r = auto_unseal_sync(f, e);
-
-    if (r < 0)
-        return err_wrap(e, r, "this server has not followed the setting yet");
-    if (auto_unseal_is_set(&f->roster.settings))
-        auto_unseal_explain();
-    return 0;
-}
-
 static int run_change(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
@@ -191,7 +179,10 @@ static int run_change(struct fleet *f, const void *options, char **args, struct 
         r = config_store(f, &c, e);
     if (r == 0)
         print_result(f, o, &c);
-    return r == 0 && is_auto_unseal && !o->dry_run ? follow_auto_unseal(f, e) : r;
+    /* The other servers follow within a round. */
+    if (r == 0 && is_auto_unseal && !o->dry_run && (r = auto_unseal_follow(f, e)) < 0)
+        return err_wrap(e, r, "this server has not followed the setting yet");
+    return r;
 }
 
 static int run_apply(struct fleet *f, const void *options, char **args, struct err *e)

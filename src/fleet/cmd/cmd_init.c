@@ -316,10 +316,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r != 0 || o->dry_run)
         return r;
     recovery_key_advise(f);
-    if (auto_unseal_is_set(&f->roster.settings))
-        auto_unseal_explain();
     /* The fleet is founded, and the agent goes on trying. */
-    if (auto_unseal_sync(f, e) < 0)
+    if (auto_unseal_follow(f, e) < 0)
         fprintf(stderr, "Warning: this server cannot unseal itself yet: %s\n", e->msg);
     return invite_print_first(f, e);
 }

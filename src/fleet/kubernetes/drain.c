@@ -23,6 +23,7 @@
 #define PAUSE_S (INT64_C(4) * 3600)
 /* An operator such as a database's gets this long to change its budget when it sees the cordon. */
 #define OPERATOR_WAIT_NS (120 * NS_PER_S)
+#define DENIALS_MAX      5 /* An API server that is starting refuses everything for a moment. */
 #define RECHECK_S        20
 
 static int set_unschedulable(struct fleet *f, bool value, struct err *e)
@@ -33,7 +34,8 @@ static int set_unschedulable(struct fleet *f, bool value, struct err *e)
     return kubernetes_patch_own_node(f, spec, e);
 }
 
-static int evict(struct fleet *f, const struct json *meta, struct err *e)
+/* Sets *has_evicted if the API has accepted an eviction. It fails as long as the pod is listed. */
+static int evict(struct fleet *f, const struct json *meta, bool *has_evicted, struct err *e)
 {
     struct arena *a = &f->a;
     const char *name = text_member(a, meta, "name"), *space = text_member(a, meta, "namespace");
@@ -46,9 +48,9 @@ static int evict(struct fleet *f, const struct json *meta, struct err *e)
     json_set_cstr(body, "deleteOptions", options);
     json_set_cstr(body, "metadata", text_object(a, "name", name, "namespace", space, NULL));
     const char *path = text_fmt(a, "/api/v1/namespaces/%s/pods/%s/eviction", space, name);
-    const int r = json_get(meta, "deletionTimestamp")
-                      ? 0
-                      : kubernetes_request(f, "POST", path, body, 404, &response, e);
+    const bool is_ending = json_get(meta, "deletionTimestamp") != NULL;
+    const int r = is_ending ? 0 : kubernetes_request(f, "POST", path, body, 404, &response, e);
+    *has_evicted |= r == 0 && !is_ending;
     return r ?: err_say(e, ERR_UNAVAILABLE, "the pod %s/%s has not ended yet", space, name);
 }
 
@@ -106,6 +108,7 @@ struct drain {
     struct json *chosen;
     enum drain_verdict verdict; /* It is that of the last check of the budgets. */
     bool has_evicted;
+    unsigned denials; /* So often the list of budgets was refused. */
 };
 
 static int choose_pods(struct fleet *f, struct drain *d, const struct drain_plan *plan,
@@ -130,6 +133,8 @@ static int check_budgets(struct fleet *f, struct drain *d, const struct drain_pl
     d->verdict = r < 0 ? DRAIN_ALLOWED : (enum drain_verdict)r;
     if (r != ERR_PERMISSION_DENIED)
         return r > 0 ? ERR_UNAVAILABLE : r;
+    if (++d->denials < DENIALS_MAX)
+        return r;
     if (d->phase == PLAN_ALL)
         fprintf(stderr, "    warning: the drain is not planned: %s\n", e->msg);
     return 0;
@@ -144,8 +149,7 @@ static int evict_group(struct fleet *f, struct drain *d, const struct drain_plan
     for (const struct drain_pod *p = plan->pods; p < plan->pods + plan->n; p++) {
         if (p->is_bound != (d->phase == EVICT_BOUND))
             continue;
-        r = evict(f, json_get(p->object, "metadata"), e);
-        d->has_evicted = true;
+        r = evict(f, json_get(p->object, "metadata"), &d->has_evicted, e);
     }
     return r;
 }
@@ -194,8 +198,8 @@ static int call_off(const struct drain *d, uint64_t waited_ns, struct err *e)
     /* A drain that has only missed the API server has done no harm, and may be tried again soon. */
     if (d->has_evicted || d->verdict != DRAIN_ALLOWED)
         record_blocked(d, e->msg);
-    return err_say(e, ERR_CONFIG, "%s was not drained within %" PRIu64 "s%s: %s",
-                   d->fleet->self.name, waited_ns / NS_PER_S,
+    return err_say(e, ERR_CONFIG, "%s was not drained within %us%s: %s", d->fleet->self.name,
+                   (unsigned)(waited_ns / NS_PER_S),
                    d->has_evicted ? "" : ", and no pod was evicted", e->msg);
 }
 

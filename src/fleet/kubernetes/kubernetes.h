@@ -68,8 +68,8 @@ struct json *kubernetes_denial(struct arena *a);
 plan_step kubernetes_set_up;
 plan_step kubernetes_await_node;
 /* Applies this release's roles, policies and other objects on a server. It skips those that the
- * operator has deleted, and names those that the operator has changed. Returns 0, also in a fleet
- * without Kubernetes, or a failure of kubernetes_request. */
+ * operator has deleted, and warns of those that are changed or refused. Returns 0, also in a fleet
+ * without Kubernetes, or ERR_UNAVAILABLE if the API server is not ready. */
 int kubernetes_update_objects(struct fleet *f, struct err *e);
 
 /* An API server reads the CAs for etcd only when it starts. This restarts that of this server if

@@ -13,8 +13,11 @@
 #define SEPARATOR "\n---\n"
 /* The objects of these kinds are in kube-system, and all others belong to no namespace. */
 #define NAMESPACED "ConfigMap,Deployment,Role,RoleBinding,Service,ServiceAccount"
-/* A class is the operator's choice, and its members cannot be changed. */
-#define CLASSES "GatewayClass,IngressClass,StorageClass"
+/* Upgrades leave these kinds alone. A class is the operator's choice, and a ConfigMap holds state.
+ */
+#define KEPT_KINDS "ConfigMap,GatewayClass,IngressClass,StorageClass"
+/* Release 0.4 had no objects of these names, so an upgrade creates them. */
+#define NEW_NAMES "stead:vault-accounts"
 /* These write the fleet's objects without the operator. The API calls a client "unknown" if it has
  * no User-Agent, as the fleet's has none. */
 #define OWN_MANAGERS "stead,unknown,kube-apiserver,kube-controller-manager"
@@ -103,34 +106,44 @@ static const char *other_manager(struct arena *a, const struct json *object)
 {
     json_each (entry, json_get(json_get(object, "metadata"), "managedFields")) {
         const char *manager = text_member(a, entry, "manager");
-        if (!names_have(OWN_MANAGERS, manager))
+        if (!json_get(entry, "subresource") && !names_have(OWN_MANAGERS, manager))
             return text_printable(a, manager);
     }
     return NULL;
 }
 
+/* In the fleet's files, the name is the first member of the metadata. */
+static const char *name_of(struct arena *a, struct slice yaml)
+{
+    const char *name = strstr(strstr(text_copy(a, yaml), "metadata:") ?: "", "name: ");
+
+    assert(name);
+    name += strlen("name: ");
+    return text_copy(a, slice_trim(slice_of(name, strcspn(name, ",}\n")), "\"' "));
+}
+
+static int apply_if_unchanged(struct fleet *f, struct slice yaml, const char *name, struct err *e)
+{
+    const char *path = text_fmt(&f->a, "%s/%s", request_to_create(&f->a, yaml).path, name);
+    struct json *object = NULL;
+    const int r = kubernetes_request(f, "GET", path, NULL, 404, &object, e);
+    const char *manager = other_manager(&f->a, object);
+
+    if (r < 0 || (json_get_i64(object, "code", 0) == 404 && !names_have(NEW_NAMES, name)))
+        return r;
+    if (manager)
+        return err_say(e, ERR_CONFIG, "%s has changed it", manager);
+    return kubernetes_apply(f, path, text_copy(&f->a, yaml), 0, e);
+}
+
+/* The operator's admission rules may refuse an object, which must not stop an upgrade. */
 static int update(struct fleet *f, struct slice yaml, struct err *e)
 {
-    const char *kind = value_of(&f->a, yaml, "kind");
-    struct https_request rq = request_to_create(&f->a, yaml);
-    const char *collection = rq.path;
-    struct json *conflict = NULL, *object = NULL;
+    const char *kind = value_of(&f->a, yaml, "kind"), *name = name_of(&f->a, yaml);
 
-    if (names_have(CLASSES, kind))
-        return 0;
-    /* The refusal of this dry run has the object's name. Without one, the object was deleted. */
-    rq.path = text_fmt(&f->a, "%s?dryRun=All", collection);
-    int r = kubernetes_send(f, rq, 409, &conflict, e);
-    const char *name = text_member(&f->a, json_get(conflict, "details"), "name");
-    if (r < 0 || !*name)
-        return r;
-    const char *path = text_fmt(&f->a, "%s/%s", collection, name);
-    r = kubernetes_request(f, "GET", path, NULL, 0, &object, e);
-    const char *manager = other_manager(&f->a, object);
-    if (manager)
-        fprintf(stderr, "The %s %s is not updated, because %s has changed it.\n", kind, name,
-                manager);
-    return r < 0 || manager ? r : kubernetes_apply(f, path, text_copy(&f->a, yaml), 0, e);
+    if (!names_have(KEPT_KINDS, kind) && apply_if_unchanged(f, yaml, name, e) < 0)
+        fprintf(stderr, "Warning: the %s %s is not updated: %s\n", kind, name, e->msg);
+    return 0;
 }
 
 typedef int object_action(struct fleet *f, struct slice yaml, struct err *e);
@@ -172,15 +185,16 @@ int kubernetes_set_up(struct fleet *f, const void *ctx, struct err *e)
     return fleet_retry(f, KUBE_START_WAIT_S, set_up, NULL, e);
 }
 
-static int update_all(struct fleet *f, void *ctx, struct err *e)
+static int check_api(struct fleet *f, void *ctx, struct err *e)
 {
-    return for_file(f, kube_objects_base, update, e) ?: for_addons(f, update, e);
+    return kubernetes_check_api(f, &f->self, e);
 }
 
 int kubernetes_update_objects(struct fleet *f, struct err *e)
 {
     if (!settings_have_kubernetes(&f->roster.settings))
         return 0;
-    const int r = fleet_retry(f, KUBE_START_WAIT_S, update_all, NULL, e);
-    return r < 0 ? err_wrap(e, r, "update the fleet's objects in Kubernetes") : 0;
+    /* An API server that is starting says of any object that it does not exist. */
+    const int r = fleet_retry(f, KUBE_START_WAIT_S, check_api, NULL, e);
+    return r ?: for_file(f, kube_objects_base, update, e) ?: for_addons(f, update, e);
 }

@@ -67,7 +67,7 @@ static const char *last_source(struct arena *a, const struct settings *s)
     return s->kubernetes.release ? text_member(a, s->kubernetes.release, "source") : KUBE_SOURCE;
 }
 
-int programs_find_patch(struct fleet *f, const char **which, const char *source, struct err *e)
+static int read_patch(struct fleet *f, const char **which, const char *source, struct err *e)
 {
     struct arena *a = &f->a;
     const int minor = *which ? kube_minor_of_series(*which) : -1;
@@ -98,6 +98,18 @@ int programs_find_patch(struct fleet *f, const char **which, const char *source,
     return kube_minor(*which) == minor
                ? 0
                : err_say(e, ERR_MALFORMED, "%s does not name a release of v1.%d", d.url, minor);
+}
+
+int programs_find_patch(struct fleet *f, const char **which, const char *source, struct err *e)
+{
+    const char *own = text_member(&f->a, f->roster.settings.kubernetes.release, "version");
+    const bool is_own_series = *which && *own && kube_minor_of_series(*which) == kube_minor(own);
+    const int r = read_patch(f, which, source, e);
+
+    /* A mirror may be out of date. */
+    if (r == 0 && is_own_series && strverscmp(*which, own) < 0)
+        *which = own;
+    return r;
 }
 
 int programs_choose(struct fleet *f, const char *which, const char *source, struct settings *s,

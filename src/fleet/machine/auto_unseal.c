@@ -109,36 +109,51 @@ int auto_unseal_get_shares(struct fleet *f, struct json **ret, struct err *e)
     return *ret ? 0 : decrypt_with_tpm(f, copy, ret, e);
 }
 
+static bool is_encrypted(struct fleet *f)
+{
+    return json_get(fleet_read_record(f, AUTO_UNSEAL_FILE), "encrypted") != NULL;
+}
+
 /* It also notices a TPM that was added, removed or cleared. */
 static bool is_current(struct fleet *f, const struct json *shares)
 {
-    const bool is_encrypted = json_get(fleet_read_record(f, AUTO_UNSEAL_FILE), "encrypted") != NULL;
     struct json *copied = NULL;
 
-    return is_encrypted == has_tpm() && auto_unseal_get_shares(f, &copied, &(struct err){0}) == 0 &&
-           json_equal(copied, shares);
+    return is_encrypted(f) == has_tpm() &&
+           auto_unseal_get_shares(f, &copied, &(struct err){0}) == 0 && json_equal(copied, shares);
 }
 
 static int save(struct fleet *f, const struct json *shares, struct err *e)
 {
     struct json *copy = json_obj(&f->a);
 
+    /* The TPM may only be late, or turned off by mistake. */
+    if (!has_tpm() && is_encrypted(f))
+        return err_say(e, ERR_CONFIG,
+                       "the TPM is gone; to keep the keys in clear instead, set " AUTO_UNSEAL_KEY
+                       " to false and then to true");
     json_set_cstr(copy, "keys", json_clone(&f->a, shares));
     if (has_tpm() && encrypt_with_tpm(f, json_text(&f->a, shares), &copy, e) < 0)
         return err_wrap(e, ERR_CONFIG, "seal the unseal keys with the TPM");
     return fleet_write_record(f, AUTO_UNSEAL_FILE, copy, e);
 }
 
-int auto_unseal_sync(struct fleet *f, struct err *e)
+int auto_unseal_remove_if_off(struct fleet *f, struct err *e)
+{
+    if (applies(&f->roster.settings) || access(AUTO_UNSEAL_FILE, F_OK) < 0)
+        return 0;
+    return fleet_remove_file(AUTO_UNSEAL_FILE, e);
+}
+
+static int sync_copy(struct fleet *f, struct err *e)
 {
     const struct settings *s = &f->roster.settings;
     struct json *shares = NULL;
 
-    if (!applies(s)) {
-        const int r =
-            access(AUTO_UNSEAL_FILE, F_OK) == 0 ? fleet_remove_file(AUTO_UNSEAL_FILE, e) : 0;
-        return r ?: auto_unseal_is_set(s) ? auto_unseal_check_settings(s, e) : 0;
-    }
+    if (!applies(s))
+        return auto_unseal_remove_if_off(f, e)
+                   ?: auto_unseal_is_set(s) ? auto_unseal_check_settings(s, e)
+                                            : 0;
     const int r = vault_get_shares(f, &shares, e);
     return r < 0 || is_current(f, shares) ? r : save(f, shares, e);
 }
@@ -149,11 +164,11 @@ int auto_unseal_sync_if_due(struct fleet *f, struct err *e)
     const char *due_s = "0";
 
     if (!applies(&f->roster.settings))
-        return auto_unseal_sync(f, e);
+        return sync_copy(f, e);
     const bool has_tried = failure.code || access(AUTO_UNSEAL_FILE, F_OK) == 0;
     if (!has_tried || fleet_read_file(f, AUTO_UNSEAL_DUE_FILE, &due_s, NULL) < 0 ||
         strtoll(due_s, NULL, 10) <= fleet_uptime_s()) {
-        const int r = auto_unseal_sync(f, e);
+        const int r = sync_copy(f, e);
         /* An outage of vault is reported by the steps that meet it. */
         if (fleet_is_transient(r))
             return 0;
@@ -164,18 +179,29 @@ int auto_unseal_sync_if_due(struct fleet *f, struct err *e)
     return failure.code ? err_say(e, failure.code, AUTO_UNSEAL_KEY ": %s", failure.msg) : 0;
 }
 
-void auto_unseal_explain(void)
+static void explain_cost(void)
 {
-    if (has_tpm())
-        (void)fputs(
-            "Each server unseals vault by itself. This one's TPM guards the keys, so a copy of its "
-            "disk\n"
-            "does not open vault, but whoever has the whole machine can read all secrets.\n",
-            stderr);
-    else
-        (void)fputs("Each server unseals vault by itself. This one has no TPM, so the keys are in "
-                    "a file that only root\n"
-                    "can read. Whoever has its disk or a snapshot of it can read all secrets, also "
-                    "those in backups.\n",
-                    stderr);
+    (void)fputs(
+        "Each server keeps the unseal keys, and unseals vault by itself. Whoever has a server can\n"
+        "read all secrets, also those in backups. If it has no TPM, its disk or a snapshot is "
+        "enough.\n",
+        stderr);
+}
+
+int auto_unseal_follow(struct fleet *f, struct err *e)
+{
+    /* The unit of a command from a login has no devices, so it would miss the TPM. */
+    const bool leaves_to_agent = getenv("STEAD_REMOTE_COMMAND") != NULL;
+
+    if (!auto_unseal_is_set(&f->roster.settings))
+        return auto_unseal_remove_if_off(f, e);
+    explain_cost();
+    if (leaves_to_agent)
+        return 0;
+    const int r = sync_copy(f, e);
+    if (r == 0)
+        fprintf(stderr, "%s %s.\n", f->self.name,
+                has_tpm() ? "has a TPM, which guards its keys"
+                          : "has no TPM, so its keys are in a file that only root can read");
+    return r;
 }

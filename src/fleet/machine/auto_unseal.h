@@ -25,12 +25,12 @@ bool auto_unseal_is_set(const struct settings *s);
 /* Gives the keys of the copy as an array. Returns 0, ERR_NOT_FOUND if there is none or the settings
  * want none, or why it cannot be opened. */
 int auto_unseal_get_shares(struct fleet *f, struct json **ret, struct err *e);
-/* Makes, renews or removes the copy, as the settings say. Only a removal works while vault is
- * sealed. Returns 0, or a failure of vault, the TPM or the file. */
-int auto_unseal_sync(struct fleet *f, struct err *e);
-/* The same for the agent's rounds, which ask vault only once an hour. */
+/* A command calls this to make or remove the copy, as the settings say. It prints what a copy gives
+ * away. Returns 0, or a failure of vault, the TPM or the file. */
+int auto_unseal_follow(struct fleet *f, struct err *e);
+/* The same for the agent's rounds, without output. It asks vault only once an hour. */
 int auto_unseal_sync_if_due(struct fleet *f, struct err *e);
-/* Prints what a copy on this server gives away. */
-void auto_unseal_explain(void);
+/* It only removes the copy, which also works while vault is sealed. */
+int auto_unseal_remove_if_off(struct fleet *f, struct err *e);
 
 #endif
