@@ -139,6 +139,10 @@ def test_a_fleet_can_go_back_until_its_level_is_raised(release, names):
             before = machine.sh("dpkg-query -W")
             assert "fleet has level 1, which stead 0.3.0+git" in refusal(machine, f"{APT} --allow-downgrades /opt/old/*.deb")
             assert machine.sh("dpkg-query -W") == before
+        if release == "0_4":
+            assert "add it to the setting vulcand.allowServers" in a.sh("stead status", status=1)
+            a.sh("stead config set vulcand.allowServers 127.0.0.1:8080")
+            responds(a, "site", 200)
         a.until("stead status")
         w.sh(f"rm -f /var/lib/stead-fleet/baseline.json; {APT} --reinstall /opt/new/*.deb; grep inbound /var/lib/stead-fleet/baseline.json")
         wait_ready(*machines)
