@@ -164,7 +164,8 @@ static void update(uv_timer_t *timer)
     n->leases_are_due |= n->cluster.urgent || began_ms >= n->check_at_ms;
     n->cluster.urgent = false;
     e = n->socket_failure;
-    const bool awaits_peers = n->cluster.n_nodes == 0 && began_ms < n->peers_due_ms;
+    const bool awaits_peers =
+        n->cluster.n_nodes == 0 && began_ms < n->peers_due_ms && filter_table_exists();
     if (follow_pods(n) && !awaits_peers)
         enforce(n, &e);
     if (n->policies.failure.code || n->pods.failure.code)
@@ -284,8 +285,7 @@ int enforcer_start(struct enforcer *n, struct host *h, const struct cidr subnet[
     if (r < 0)
         return err_say(e, r, "--network-policy-api: %s", n->policies.failure.msg);
     /* Rules that are made without the other hosts would cut those off from pods that run. */
-    if (filter_table_exists())
-        n->peers_due_ms = uv_now(h->loop) + PEERS_WAIT_MS;
+    n->peers_due_ms = uv_now(h->loop) + PEERS_WAIT_MS;
     h->has_policy_socket =
         attach_start(&n->attach, h->loop, h->options->subnet_file, &n->socket_failure) == 0;
     if (!h->has_policy_socket)

@@ -7,24 +7,20 @@ static const char *metadata(struct arena *a, const struct json *object, const ch
     return text_member(a, json_get(object, "metadata"), key);
 }
 
-/* The operator may have forced the deletion of a claim or a volume that is in use. */
-static int read_if_present(struct fleet *f, const char *path, struct json **ret, struct err *e)
-{
-    return kubernetes_request(f, "GET", path, NULL, 404, ret, e);
-}
-
-/* Returns 1, 0 or a failure. */
+/* Returns 1, 0 or a failure. The operator may have forced the deletion of the claim or its volume.
+ * To a worker, a deleted volume is forbidden. */
 static int claim_is_bound(struct fleet *f, const char *namespace, const char *name, struct err *e)
 {
+    const char *path =
+        text_fmt(&f->a, "/api/v1/namespaces/%s/persistentvolumeclaims/%s", namespace, name);
     struct json *claim = NULL, *volume = NULL;
-    int r = read_if_present(
-        f, text_fmt(&f->a, "/api/v1/namespaces/%s/persistentvolumeclaims/%s", namespace, name),
-        &claim, e);
+    int r = kubernetes_request(f, "GET", path, NULL, 404, &claim, e);
     const char *volume_name = text_member(&f->a, json_get(claim, "spec"), "volumeName");
 
     if (r == 0 && *volume_name)
-        r = read_if_present(f, text_fmt(&f->a, "/api/v1/persistentvolumes/%s", volume_name),
-                            &volume, e);
+        r = kubernetes_request(f, "GET",
+                               text_fmt(&f->a, "/api/v1/persistentvolumes/%s", volume_name), NULL,
+                               f->self.role == ROLE_WORKER ? 403 : 404, &volume, e);
     return r ?: drain_volume_is_bound(volume);
 }
 

@@ -67,7 +67,7 @@ struct json *kubernetes_denial(struct arena *a);
  * Node. */
 plan_step kubernetes_set_up;
 plan_step kubernetes_await_node;
-/* Applies this release's roles, policies and other objects on a server. It skips those that the
+/* Applies this release's roles, policies and other objects on a server. It skips most that the
  * operator has deleted, and warns of those that are changed or refused. Returns 0, also in a fleet
  * without Kubernetes, or ERR_UNAVAILABLE if the API server is not ready. */
 int kubernetes_update_objects(struct fleet *f, struct err *e);

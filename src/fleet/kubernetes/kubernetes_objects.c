@@ -17,7 +17,8 @@
  */
 #define KEPT_KINDS "ConfigMap,GatewayClass,IngressClass,StorageClass"
 /* Release 0.4 had no objects of these names, so an upgrade creates them. */
-#define NEW_NAMES "stead:vault-accounts"
+#define NEW_NAMES     "stead:vault-accounts"
+#define UPDATE_WAIT_S 15 /* It allows for one request that times out. */
 /* These write the fleet's objects without the operator. The API calls a client "unknown" if it has
  * no User-Agent, as the fleet's has none. */
 #define OWN_MANAGERS "stead,unknown,kube-apiserver,kube-controller-manager"
@@ -122,8 +123,10 @@ static const char *name_of(struct arena *a, struct slice yaml)
     return text_copy(a, slice_trim(slice_of(name, strcspn(name, ",}\n")), "\"' "));
 }
 
-static int apply_if_unchanged(struct fleet *f, struct slice yaml, const char *name, struct err *e)
+static int apply_if_unchanged(struct fleet *f, void *text, struct err *e)
 {
+    const struct slice yaml = *(const struct slice *)text;
+    const char *name = name_of(&f->a, yaml);
     const char *path = text_fmt(&f->a, "%s/%s", request_to_create(&f->a, yaml).path, name);
     struct json *object = NULL;
     const int r = kubernetes_request(f, "GET", path, NULL, 404, &object, e);
@@ -141,7 +144,8 @@ static int update(struct fleet *f, struct slice yaml, struct err *e)
 {
     const char *kind = value_of(&f->a, yaml, "kind"), *name = name_of(&f->a, yaml);
 
-    if (!names_have(KEPT_KINDS, kind) && apply_if_unchanged(f, yaml, name, e) < 0)
+    if (!names_have(KEPT_KINDS, kind) &&
+        fleet_retry(f, UPDATE_WAIT_S, apply_if_unchanged, &yaml, e) < 0)
         fprintf(stderr, "Warning: the %s %s is not updated: %s\n", kind, name, e->msg);
     return 0;
 }

@@ -53,6 +53,16 @@ bool rolling_has_server(const struct rolling *ro)
     return count_due(ro, ROLE_SERVER) > 0;
 }
 
+/* stead-remote@.service sets this variable. Nobody can answer a prompt there. */
+static int check_can_ask(struct err *e)
+{
+    if (!getenv("STEAD_REMOTE_COMMAND"))
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "in this fleet, a restart of vault needs the unseal keys, so nothing was "
+                   "restarted: type the command as root on a server");
+}
+
 /* A restart seals vault, and with keys that are wrong or lost it would stay so. */
 int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
 {
@@ -64,11 +74,8 @@ int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
     if (ro->dry_run || by_peers || !rolling_has_server(ro) || trusted_servers_unseal(f))
         return 0;
     const bool has_copy = auto_unseal_get_shares(f, &shares, e) == 0;
-    /* stead-remote@.service sets this variable. Nobody can answer a prompt there. */
-    if (!has_copy && getenv("STEAD_REMOTE_COMMAND"))
-        return err_say(e, ERR_CONFIG,
-                       "in this fleet, a restart of vault needs the unseal keys, so nothing was "
-                       "restarted: type the command as root on a server");
+    if (!has_copy && check_can_ask(e) < 0)
+        return ERR_CONFIG;
     int r = vault_state(f, &threshold, e);
     if (r >= 0 && r != VAULT_UNSEALED)
         return err_say(e, ERR_CONFIG, "vault is sealed: type 'stead unseal' first");
@@ -78,7 +85,7 @@ int rolling_take_shares(struct fleet *f, struct rolling *ro, struct err *e)
     r = has_copy ? root_token_make(f, shares, e) : ERR_USAGE;
     /* After a rekey, the copy is out of date. */
     if (r == ERR_USAGE) {
-        r = vault_ask_shares(f, threshold, &shares, e);
+        r = check_can_ask(e) ?: vault_ask_shares(f, threshold, &shares, e);
         if (r < 0)
             return r;
         r = root_token_make(f, shares, e);

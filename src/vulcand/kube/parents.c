@@ -153,7 +153,8 @@ static void claim(struct sharing *s, struct json *listener, const char *local)
             map_put(&s->names, name, listener);
         if (!verdict_failure(listener, "Programmed"))
             tree_append(t->a, listener, "locals", json_cstr(t->a, local));
-        else if (tree_is(listener, "tls.mode", "require") && *tree_text(listener, "hostname"))
+        else if (tree_is(listener, "tls.mode", "require") &&
+                 (*tree_text(listener, "hostname") || *local != ':'))
             close_host(t, listener, local);
     }
 }
