@@ -234,6 +234,15 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{0}, HEALTH_GOOD, .not_shown = "rotate-ca"},
         {{0}, HEALTH_GOOD, {"rotate-ca' has not finished"}, .settings = "'next_issuer':'x'"},
         {{0}, HEALTH_GOOD, {"rotate-ca' has not finished"}, .settings = "'old_issuer':'x'"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(scenes); i++)
+        check(&scenes[i]);
+}
+
+static void each_lock_is_shown_with_its_holder(void **state)
+{
+    static const struct scene scenes[] = {
         {{0}, HEALTH_GOOD, {"reboots wait, because 'stead config' on b holds"}, .rollout_holder = "'stead config' on b"},
         {{0}, HEALTH_GOOD, {"held by b\n"}, .semaphores = "'semaphore':{'holders':['id-b']}"},
         {{0}, HEALTH_GOOD, {"held by gone for 2 h", "over an hour"},
@@ -320,6 +329,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(kubernetes_is_noted_before_its_end_of_life),
         cmocka_unit_test(each_state_has_its_health_and_its_advice),
+        cmocka_unit_test(each_lock_is_shown_with_its_holder),
         cmocka_unit_test(what_is_unknown_is_not_healthy),
         cmocka_unit_test(a_worker_speaks_only_for_itself_and_never_raw),
         cmocka_unit_test(only_a_recent_check_that_reached_the_machine_passes),
