@@ -116,7 +116,24 @@ def test_a_drain_that_a_budget_forbids_evicts_nothing_and_bound_pods_go_last(sit
     killed = {name.split("-")[0]: time for name, time in zip(*[iter(ends.split())] * 2)}
     assert waits[0] == "moves" and killed["moves"] < min(killed["store"], killed["solo"])
     w.sh("rm /run/stead-fleet/drained")
-    a.sh("stead kubectl delete deployment store moves solo --wait=false")
+    a.sh("stead kubectl delete deployment store moves --wait=false")
+    wait_ready(w)
+
+
+def test_a_drain_without_a_plan_evicts_what_it_may(site):
+    a, w = site.a, site.w
+    create(a, deployment(web_pod("other", nodeSelector=ON_W)),
+           thing("policy/v1", "PodDisruptionBudget", "solo", minAvailable=1, selector=dict(matchLabels=dict(app="solo"))))
+    other = a.sh("stead kubectl rollout status deployment/other >&2; stead kubectl get pods -l app=other -o name")
+    a.until("stead kubectl get pdb solo -o jsonpath={.status.currentHealthy} | grep 1")
+    solo = a.sh("stead kubectl get pods -l app=solo -o name")
+    assert "no pod was evicted" not in refusal(w, "stead kubernetes drain --no-plan --timeout 2s")
+    a.until(f"! stead kubectl get {other}")
+    a.sh("stead kubectl delete pdb solo")
+    # After an eviction, the pause lasts even though no budget is left.
+    assert "the last drain was called off" in refusal(w, PERMIT) and a.sh("stead kubectl get pods -l app=solo -o name") == solo
+    a.sh("stead kubectl delete deployment other solo --wait=false")
+    w.sh("rm /run/stead-fleet/drain-blocked.json")
     wait_ready(w)
 
 

@@ -184,7 +184,7 @@ static int upgrade_api(struct fleet *f, const struct task *t, struct err *e)
 static int replace_programs(struct fleet *f, const struct task *t, struct err *e)
 {
     const bool drains = t->drain_s && is_outdated(f, "stead-kubelet", t->dir);
-    cleanup_close int lock = drains ? drain_begin(f, false, t->drain_s, e) : -1;
+    cleanup_close int lock = drains ? drain_begin(f, DRAIN_FOR_RESTART, t->drain_s, e) : -1;
 
     if (drains && lock < 0)
         return err_say(e, lock, "%s\nWith --drain-timeout=0, pods stay where they are.", e->msg);
@@ -267,11 +267,15 @@ const struct command command_kubernetes_node = {
 
 struct drain_options {
     uint64_t timeout_ns;
+    bool no_plan;
 };
 
 static const struct opt drain_table[] = {
     OPT_DURATION("timeout", struct drain_options, timeout_ns, .def = "10m", .max = 3600 * NS_PER_S,
                  .help = "give up after this long"),
+    OPT_BOOL("no-plan", struct drain_options, no_plan,
+             .help =
+                 "evict each pod as soon as its own budget allows, without waiting for the others"),
     OPT_END,
 };
 
@@ -287,7 +291,8 @@ static int run_drain(struct fleet *f, const void *options, char **args, struct e
              "enable'.");
         return 0;
     }
-    return drain_and_hold(f, false, (unsigned)(o->timeout_ns / NS_PER_S), e);
+    return drain_and_hold(f, o->no_plan ? DRAIN_WITHOUT_PLAN : DRAIN_FOR_RESTART,
+                          (unsigned)(o->timeout_ns / NS_PER_S), e);
 }
 
 const struct command command_kubernetes_drain = {

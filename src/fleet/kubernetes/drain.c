@@ -101,7 +101,7 @@ enum phase { PLAN_ALL, EVICT_MOVABLE, PLAN_BOUND, EVICT_BOUND, DRAINED };
 
 struct drain {
     struct fleet *fleet;
-    bool for_good;
+    enum drain_kind kind;
     enum phase phase;
     /* The pods of the first list, as drain_plan_choice gives them. A later one ignores the cordon,
      * and so would its successor. */
@@ -128,7 +128,7 @@ static int choose_pods(struct fleet *f, struct drain *d, const struct drain_plan
 static int check_budgets(struct fleet *f, struct drain *d, const struct drain_plan *plan,
                          struct err *e)
 {
-    const int r = drain_plan_check(f, plan, e);
+    const int r = d->kind == DRAIN_WITHOUT_PLAN ? DRAIN_ALLOWED : drain_plan_check(f, plan, e);
 
     d->verdict = r < 0 ? DRAIN_ALLOWED : (enum drain_verdict)r;
     if (r != ERR_PERMISSION_DENIED)
@@ -170,7 +170,7 @@ static int advance(struct drain *d, struct err *e)
     if (r == 0 && !json_get_bool(json_get(node, "spec"), "unschedulable", false))
         r = fleet_write_file(&f, CORDONED_FILE, "", 0600, NULL, e)
                 ?: set_unschedulable(&f, true, e);
-    r = r ?: drain_plan_read(&f, d->for_good, d->chosen, &plan, e);
+    r = r ?: drain_plan_read(&f, d->kind == DRAIN_FOR_GOOD, d->chosen, &plan, e);
     if (r == 0 && !d->chosen)
         r = choose_pods(&f, d, &plan, e);
     while (r == 0 && d->phase != DRAINED) {
@@ -203,12 +203,12 @@ static int call_off(const struct drain *d, uint64_t waited_ns, struct err *e)
                    d->has_evicted ? "" : ", and no pod was evicted", e->msg);
 }
 
-int drain_begin(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e)
+int drain_begin(struct fleet *f, enum drain_kind kind, unsigned timeout_s, struct err *e)
 {
     cleanup_close int lock = fleet_lock(LOCK, LOCK_WAIT_MS, e);
     const uint64_t start_ns = clock_mono_ns(&clock_system), timeout_ns = timeout_s * NS_PER_S;
     uint64_t show_ns = start_ns;
-    struct drain d = {f, for_good};
+    struct drain d = {f, kind};
     bool was_never = false;
 
     if (lock < 0)
@@ -283,9 +283,9 @@ int drain_unblock_if_due(struct fleet *f, struct err *e)
     return is_still_blocked(f) ? 0 : fleet_remove_file(BLOCKED_FILE, e);
 }
 
-int drain_and_hold(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e)
+int drain_and_hold(struct fleet *f, enum drain_kind kind, unsigned timeout_s, struct err *e)
 {
-    cleanup_close int lock = drain_begin(f, for_good, timeout_s, e);
+    cleanup_close int lock = drain_begin(f, kind, timeout_s, e);
     const uint64_t end_ns = clock_mono_ns(&clock_system) + HOLD_NS;
 
     return MIN(lock, 0)

@@ -15,12 +15,18 @@
 #define DRAIN_WAIT_S  600
 #define DRAIN_WARNING "cannot be drained: "
 
+enum drain_kind {
+    DRAIN_FOR_RESTART,
+    DRAIN_FOR_GOOD,
+    DRAIN_WITHOUT_PLAN, /* It is for a restart, and each eviction meets its budget by itself. */
+};
+
 /* Cordons the Node, and waits up to timeout_s until the pods of drain_must_evict have ended. It
  * does neither in a fleet of one machine. Returns the lock's descriptor, which the caller closes,
  * or ERR_CONFIG with the pod or the failure that is in the way. */
-int drain_begin(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e);
+int drain_begin(struct fleet *f, enum drain_kind kind, unsigned timeout_s, struct err *e);
 /* The same, and the Node stays cordoned until the next boot, or for ten minutes without one. */
-int drain_and_hold(struct fleet *f, bool for_good, unsigned timeout_s, struct err *e);
+int drain_and_hold(struct fleet *f, enum drain_kind kind, unsigned timeout_s, struct err *e);
 /* Returns DRAIN_WARNING and what has stopped the last drain, or NULL if nothing has. */
 const char *drain_warning(struct fleet *f);
 /* Returns 0, or ERR_UNAVAILABLE during the pause after a drain that was called off. */

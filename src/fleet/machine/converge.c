@@ -38,7 +38,7 @@ static int remove_ca_key(struct fleet *f, const void *ctx, struct err *e)
 
 static int drain(struct fleet *f, const void *ctx, struct err *e)
 {
-    return drain_and_hold(f, true, DRAIN_WAIT_S, e);
+    return drain_and_hold(f, DRAIN_FOR_GOOD, DRAIN_WAIT_S, e);
 }
 
 static int delete_old_nodes(struct fleet *f, const void *restoring, struct err *e)
