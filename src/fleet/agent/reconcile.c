@@ -47,8 +47,8 @@ struct round {
     struct members members; /* Only if confirmed. */
 };
 
-/* The refusal of keys from before a rekey is noted in that file, because each further attempt would
- * reset the operator's own. */
+/* If vault refuses the copy, as it does after a rekey, that is recorded and the copy is not tried
+ * again. Each further attempt would discard the keys that an operator has entered so far. */
 static int unseal_with(struct fleet *f, const struct json *shares, const char *source,
                        const char *refused_file, const char *process, struct err *e)
 {

@@ -19,7 +19,8 @@
 /* It says "why" the last drain is stuck, "until_s" which uptime no reboot is tried, and whether it
  * has "evicted" anything. */
 #define BLOCKED_FILE RUN_DIR "/drain-blocked.json"
-/* Each try holds the reboot lock for minutes, and may take pods down again. */
+/* Reboots pause this long after a drain was called off, because each attempt holds the reboot lock
+ * for minutes, and may take pods down again. */
 #define PAUSE_S (INT64_C(4) * 3600)
 /* An operator such as a database's gets this long to change its budget when it sees the cordon. */
 #define OPERATOR_WAIT_NS (120 * NS_PER_S)
@@ -257,7 +258,8 @@ int drain_check_not_paused(struct fleet *f, struct err *e)
                    left_s / 60 + 1, text_member(&f->a, record, "why"));
 }
 
-/* The budgets cannot show that a drain would get further than one which has evicted pods. */
+/* A drain that failed after it had evicted pods may fail again although the budgets allow it. So
+ * its pause does not end early. */
 static bool is_still_blocked(struct fleet *f)
 {
     const struct json *record = fleet_read_record(f, BLOCKED_FILE);
