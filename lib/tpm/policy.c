@@ -91,6 +91,14 @@ static void write_images(struct json_writer *w, const struct tpm_policy *p)
     json_write_array_end(w);
 }
 
+static void write_certificates(struct json_writer *w, const struct slice *certificates, size_t n)
+{
+    json_write_array(w);
+    for (size_t i = 0; i < n; i++)
+        json_write_base64(w, certificates[i]);
+    json_write_array_end(w);
+}
+
 static int too_large(struct err *e)
 {
     return err_say(e, ERR_LIMIT, "a policy has at most %zu bytes: remove old releases",
@@ -108,10 +116,7 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
     json_write_str(member(w, "format"), SLICE_LIT(TPM_POLICY_FORMAT));
     json_write_i64(member(w, "serial"), p->serial);
     json_write_bool(member(w, "required"), p->required);
-    json_write_array(member(w, "ek_cas"));
-    for (size_t i = 0; i < p->n_ek_cas; i++)
-        json_write_base64(w, p->ek_cas[i]);
-    json_write_array_end(w);
+    write_certificates(member(w, "ek_cas"), p->ek_cas, p->n_ek_cas);
     json_write_array(member(w, "machines"));
     for (size_t i = 0; i < p->n_machines; i++) {
         json_write_object(w);
@@ -129,6 +134,8 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
     json_write_array_end(w);
     if (p->n_images)
         write_images(member(w, "images"), p);
+    if (p->n_release_keys)
+        write_certificates(member(w, "release_keys"), p->release_keys, p->n_release_keys);
     if (signature.n)
         json_write_base64(member(w, "signature"), signature);
     json_write_object_end(w);

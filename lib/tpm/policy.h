@@ -101,6 +101,9 @@ struct tpm_policy {
     struct slice signature; /* The policy's signature, which is empty until it is signed. */
     struct tpm_policy_image *images;
     size_t n_images;
+    /* The keys that may sign releases of the operating system, as certificates in DER. */
+    struct slice *release_keys;
+    size_t n_release_keys;
 };
 
 /* Whether it is "sha256:" or, for an image ID of rkt, "sha512-", and 64 digits in lower case. */

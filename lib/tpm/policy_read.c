@@ -240,7 +240,7 @@ static void read_machine(struct reader *r, const struct json *obj, void *ret)
         expected(r, role, "server or worker");
 }
 
-static void read_ca(struct reader *r, const struct json *value, void *ret)
+static void read_certificate(struct reader *r, const struct json *value, void *ret)
 {
     struct slice *der = ret;
 
@@ -276,9 +276,11 @@ static void read_image(struct reader *r, const struct json *obj, void *ret)
 static void read_policy(struct reader *r, const struct json *obj, struct tpm_policy *p)
 {
     static const struct field fields[] = {
-        {"format", JSON_STR},       {"serial", JSON_NUM},          {"required", JSON_BOOL},
-        {"ek_cas", JSON_ARR, true}, {"machines", JSON_ARR, true},  {"releases", JSON_ARR},
-        {"images", JSON_ARR, true}, {"signature", JSON_STR, true}, {NULL}};
+        {"format", JSON_STR},          {"serial", JSON_NUM},
+        {"required", JSON_BOOL},       {"ek_cas", JSON_ARR, true},
+        {"machines", JSON_ARR, true},  {"releases", JSON_ARR},
+        {"images", JSON_ARR, true},    {"release_keys", JSON_ARR, true},
+        {"signature", JSON_STR, true}, {NULL}};
     const struct json *machines = json_get(obj, "machines");
 
     if (!slice_eq_str(json_get_str(obj, "format"), TPM_POLICY_FORMAT))
@@ -289,10 +291,13 @@ static void read_policy(struct reader *r, const struct json *obj, struct tpm_pol
     if (p->serial < 0 || p->serial == INT64_MAX)
         expected(r, json_get(obj, "serial"), "a whole number from 0");
     p->required = json_get_bool(obj, "required", true);
-    p->ek_cas = read_list(r, json_get(obj, "ek_cas"), sizeof *p->ek_cas, read_ca, &p->n_ek_cas);
+    p->ek_cas =
+        read_list(r, json_get(obj, "ek_cas"), sizeof *p->ek_cas, read_certificate, &p->n_ek_cas);
     p->machines = read_list(r, machines, sizeof *p->machines, read_machine, &p->n_machines);
     read_releases(r, json_get(obj, "releases"), p);
     p->images = read_list(r, json_get(obj, "images"), sizeof *p->images, read_image, &p->n_images);
+    p->release_keys = read_list(r, json_get(obj, "release_keys"), sizeof *p->release_keys,
+                                read_certificate, &p->n_release_keys);
     p->signature = read_base64(r, json_get(obj, "signature"));
     const struct tpm_policy_machine *m = p->machines;
     for (const struct json *at = machines ? machines->first : NULL; at && r->result == 0;

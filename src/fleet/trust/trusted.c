@@ -2,6 +2,7 @@
 
 #include "base/file.h"
 #include "fleet/client/unit.h"
+#include "fleet/core/level.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/trust.h"
@@ -12,8 +13,24 @@
 #define RKT_DIR         "/etc/rkt"
 #define RKT_LINK_NAME   "trust-policy"
 
+/* Returns a field of the policy that needs LEVEL_POLICY_FIELDS, or NULL. Releases 0.3 and 0.4
+ * refuse a policy with a field that they do not know, and would then refuse every machine. */
+static const char *find_new_field(const struct tpm_policy *p)
+{
+    if (p->n_release_keys)
+        return "release_keys";
+    return NULL;
+}
+
 int trusted_check_policy(const struct settings *s, const struct tpm_policy *p, struct err *e)
 {
+    const char *new_field = find_new_field(p);
+
+    if (new_field && s->level < LEVEL_POLICY_FIELDS)
+        return err_say(e, ERR_CONFIG,
+                       "the policy has \"%s\", which earlier releases of stead cannot read: raise "
+                       "the fleet's level with 'stead upgrade' first",
+                       new_field);
     if (s->trusted && (!p->required || !p->serial))
         return err_say(
             e, ERR_CONFIG,
