@@ -99,6 +99,33 @@ static void write_certificates(struct json_writer *w, const struct slice *certif
     json_write_array_end(w);
 }
 
+static void write_changes(struct json_writer *w, const struct tpm_policy *p)
+{
+    json_write_array(w);
+    for (size_t i = 0; i < p->n_pcr7_changes; i++) {
+        json_write_object(w);
+        write_digest(member(w, "from"), p->pcr7_changes[i].from);
+        write_digest(member(w, "to"), p->pcr7_changes[i].to);
+        json_write_object_end(w);
+    }
+    json_write_array_end(w);
+}
+
+static void write_firmware(struct json_writer *w, const struct tpm_policy *p)
+{
+    char text[RFC3339_CHARS];
+
+    json_write_array(w);
+    for (size_t i = 0; i < p->n_new_firmware; i++) {
+        const size_t n = rfc3339_write_seconds(p->new_firmware[i].not_after_s, text);
+        json_write_object(w);
+        json_write_str(member(w, "machine"), slice_str(p->new_firmware[i].machine));
+        json_write_str(member(w, "not_after"), slice_of(text, n));
+        json_write_object_end(w);
+    }
+    json_write_array_end(w);
+}
+
 static int too_large(struct err *e)
 {
     return err_say(e, ERR_LIMIT, "a policy has at most %zu bytes: remove old releases",
@@ -136,6 +163,10 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
         write_images(member(w, "images"), p);
     if (p->n_release_keys)
         write_certificates(member(w, "release_keys"), p->release_keys, p->n_release_keys);
+    if (p->n_pcr7_changes)
+        write_changes(member(w, "pcr7_changes"), p);
+    if (p->n_new_firmware)
+        write_firmware(member(w, "new_firmware"), p);
     if (signature.n)
         json_write_base64(member(w, "signature"), signature);
     json_write_object_end(w);

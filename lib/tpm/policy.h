@@ -90,6 +90,19 @@ struct tpm_policy_image {
     const char *digest;
 };
 
+/* A planned change of PCR 7. A machine that has booted with the first value seals its disk's key to
+ * the second too. */
+struct tpm_policy_change {
+    uint8_t from[SHA256_BYTES], to[SHA256_BYTES];
+};
+
+/* Until that time, the machine with that name may seal its disk's key without PCR 7, for its first
+ * boot with new firmware. This admits no boot. */
+struct tpm_policy_firmware {
+    const char *machine;
+    int64_t not_after_s;
+};
+
 struct tpm_policy {
     /* A fleet accepts a new policy only if its serial is higher than the current one's. */
     int64_t serial;
@@ -104,6 +117,9 @@ struct tpm_policy {
     /* The keys that may sign releases of the operating system, as certificates in DER. */
     struct slice *release_keys;
     size_t n_release_keys;
+    struct tpm_policy_change *pcr7_changes;
+    struct tpm_policy_firmware *new_firmware;
+    size_t n_pcr7_changes, n_new_firmware;
 };
 
 /* Whether it is "sha256:" or, for an image ID of rkt, "sha512-", and 64 digits in lower case. */

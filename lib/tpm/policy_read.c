@@ -97,6 +97,14 @@ static struct slice read_base64(struct reader *r, const struct json *value)
     return slice_of(bytes, n);
 }
 
+static void read_time(struct reader *r, const struct json *value, int64_t *ret_s)
+{
+    const int64_t last_s = INT64_C(253402300799); /* The end of the year 9999. */
+
+    if (rfc3339_read_seconds(value->text, ret_s) < 0 || *ret_s <= 0 || *ret_s > last_s)
+        expected(r, value, "a time such as 2030-01-31T00:00:00Z");
+}
+
 static unsigned read_pcr(struct reader *r, const struct json *at, struct slice number)
 {
     for (unsigned pcr = 0; pcr < TPM_PCR_COUNT; pcr++) {
@@ -158,7 +166,6 @@ static void read_release(struct reader *r, const struct json *obj, struct tpm_re
                                           {"machines", JSON_ARR, true},
                                           {"signature", JSON_STR, true},
                                           {NULL}};
-    const int64_t last_s = INT64_C(253402300799); /* The end of the year 9999. */
     const struct json *end = json_get(obj, "not_after");
 
     if (!has_fields(r, obj, fields))
@@ -166,9 +173,8 @@ static void read_release(struct reader *r, const struct json *obj, struct tpm_re
     release->name = read_text(r, json_get(obj, "name"));
     if (!*release->name)
         expected(r, obj, "a release with a name");
-    if (end && (rfc3339_read_seconds(end->text, &release->not_after_s) < 0 ||
-                release->not_after_s <= 0 || release->not_after_s > last_s))
-        expected(r, end, "a time such as 2030-01-31T00:00:00Z");
+    if (end)
+        read_time(r, end, &release->not_after_s);
     read_pcrs(r, json_get(obj, "pcrs"), &release->pcrs);
     release->events = read_list(r, json_get(obj, "events"), sizeof *release->events, read_event,
                                 &release->n_events);
@@ -273,14 +279,42 @@ static void read_image(struct reader *r, const struct json *obj, void *ret)
         expected(r, obj, "either a name and a key, or a whole digest in lower case");
 }
 
+static void read_change(struct reader *r, const struct json *obj, void *ret)
+{
+    static const struct field fields[] = {{"from", JSON_STR}, {"to", JSON_STR}, {NULL}};
+    struct tpm_policy_change *change = ret;
+
+    if (!has_fields(r, obj, fields))
+        return;
+    read_digest(r, json_get(obj, "from"), change->from);
+    read_digest(r, json_get(obj, "to"), change->to);
+}
+
+static void read_firmware(struct reader *r, const struct json *obj, void *ret)
+{
+    static const struct field fields[] = {{"machine", JSON_STR}, {"not_after", JSON_STR}, {NULL}};
+    struct tpm_policy_firmware *firmware = ret;
+
+    if (!has_fields(r, obj, fields))
+        return;
+    firmware->machine = read_text(r, json_get(obj, "machine"));
+    read_time(r, json_get(obj, "not_after"), &firmware->not_after_s);
+}
+
 static void read_policy(struct reader *r, const struct json *obj, struct tpm_policy *p)
 {
-    static const struct field fields[] = {
-        {"format", JSON_STR},          {"serial", JSON_NUM},
-        {"required", JSON_BOOL},       {"ek_cas", JSON_ARR, true},
-        {"machines", JSON_ARR, true},  {"releases", JSON_ARR},
-        {"images", JSON_ARR, true},    {"release_keys", JSON_ARR, true},
-        {"signature", JSON_STR, true}, {NULL}};
+    static const struct field fields[] = {{"format", JSON_STR},
+                                          {"serial", JSON_NUM},
+                                          {"required", JSON_BOOL},
+                                          {"ek_cas", JSON_ARR, true},
+                                          {"machines", JSON_ARR, true},
+                                          {"releases", JSON_ARR},
+                                          {"images", JSON_ARR, true},
+                                          {"release_keys", JSON_ARR, true},
+                                          {"pcr7_changes", JSON_ARR, true},
+                                          {"new_firmware", JSON_ARR, true},
+                                          {"signature", JSON_STR, true},
+                                          {NULL}};
     const struct json *machines = json_get(obj, "machines");
 
     if (!slice_eq_str(json_get_str(obj, "format"), TPM_POLICY_FORMAT))
@@ -298,6 +332,10 @@ static void read_policy(struct reader *r, const struct json *obj, struct tpm_pol
     p->images = read_list(r, json_get(obj, "images"), sizeof *p->images, read_image, &p->n_images);
     p->release_keys = read_list(r, json_get(obj, "release_keys"), sizeof *p->release_keys,
                                 read_certificate, &p->n_release_keys);
+    p->pcr7_changes = read_list(r, json_get(obj, "pcr7_changes"), sizeof *p->pcr7_changes,
+                                read_change, &p->n_pcr7_changes);
+    p->new_firmware = read_list(r, json_get(obj, "new_firmware"), sizeof *p->new_firmware,
+                                read_firmware, &p->n_new_firmware);
     p->signature = read_base64(r, json_get(obj, "signature"));
     const struct tpm_policy_machine *m = p->machines;
     for (const struct json *at = machines ? machines->first : NULL; at && r->result == 0;

@@ -19,6 +19,10 @@ static const char *find_new_field(const struct tpm_policy *p)
 {
     if (p->n_release_keys)
         return "release_keys";
+    if (p->n_pcr7_changes)
+        return "pcr7_changes";
+    if (p->n_new_firmware)
+        return "new_firmware";
     return NULL;
 }
 
