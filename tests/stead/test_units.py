@@ -116,8 +116,23 @@ def test_the_api_service_shows_pods_images_and_logs(machine: Machine) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("unit,command,settings", [
+    ("rkt-metadata", "metadata-service --listen-port=80", ""),
+    ("rkt-api", "api-service --listen=127.0.0.1:80", "User=root"),
+    ("rkt-api", "api-service --listen=127.0.0.1:80", "AmbientCapabilities=CAP_NET_BIND_SERVICE"),
+], ids=["metadata", "api-as-root", "api-with-a-capability"])
+def test_a_drop_in_can_choose_a_low_port(machine: Machine, unit: str, command: str, settings: str) -> None:
+    directory = f"/etc/systemd/system/{unit}.service.d"
+    drop_in = f"[Service]\nExecStart=\nExecStart=stead rkt {command}\nRestart=no\n{settings}\n"
+    machine.sh(f"mkdir {directory}; cat >{directory}/port.conf; systemctl daemon-reload", stdin=drop_in)
+    machine.sh(f"systemctl start --no-block {unit}")
+    machine.until(f"journalctl -u {unit} | grep -e 'service running' -e 'Failed with result'")
+    assert machine.sh("ss -Hltn sport = 80"), machine.sh(f"journalctl -u {unit}")
+
+
+@pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("swtpm"), reason="needs swtpm")
-@pytest.mark.parametrize("log", ["/var/lib/rkt-log/log.jsonl", "/srv/audit/starts.jsonl"])
+@pytest.mark.parametrize("log", ["/var/lib/rkt-log/log.jsonl", "/srv/audit/starts.jsonl", "/etc/audit/starts.jsonl"])
 def test_the_log_is_anchored_by_the_timers_units(machine: Machine, log: str) -> None:
     settings = json.dumps({"rktKind": "log", "rktVersion": "v1", "mode": "require", "tpm": "/var/lib/tpm.sock", "file": log})
     record = "stead rkt log record --source=test /etc/a="
