@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import stat
+import sys
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -39,6 +40,8 @@ class Options:
     hostname: str | None
     integrity: bool
     erase: bool
+    policy: Path | None
+    key: Path | None
 
 
 def copy_files(tree: Path, data: Path) -> None:
@@ -185,6 +188,16 @@ def verify(directory: Path) -> bytes:
     return described
 
 
+def check_signature(options: Options, described: bytes) -> None:
+    """stead-fleet, which lies beside this program, decides which keys may sign a release."""
+    flags = [f"--{name}={path}" for name, path in (("policy", options.policy), ("key", options.key)) if path]
+    if not flags:
+        return
+    said = run(Path(sys.argv[0]).with_name("stead-fleet"), "update", "verify", *flags, options.release.absolute())
+    if hashlib.sha256(described).hexdigest().encode() not in said:
+        raise Error("release.json has changed while it was verified")
+
+
 def write_existing(options: Options, described: bytes, data: Path | bytes, progress: Progress) -> None:
     is_disk = options.target.is_block_device()
     if is_disk and options.size:
@@ -224,6 +237,7 @@ def install(options: Options) -> None:
         make_data(data, options.files, options.hostname)
         progress.step("Verifying the release")
         described = verify(options.release)
+        check_signature(options, described)
         release = manifest.decode(described)
         if options.integrity and not release.generation:
             raise Error("--integrity needs a release that was built with --encrypt")

@@ -61,6 +61,8 @@ def disk_parser() -> Parser:
     add("--files", metavar="TREE", type=Path, help="this machine's own files, in TREE/etc, root, home, srv, opt and var")
     add("--hostname", metavar="NAME", help="the machine's name")
     add("--integrity", action="store_true", help="also authenticate each block of the encrypted data partition, which makes writes slower")
+    add("--policy", metavar="FILE", type=Path, help="refuse a release unless this policy lists the key that has signed it")
+    add("--key", metavar="FILE", type=Path, help="refuse a release unless this public key or certificate verifies it")
     add("--erase", action="store_true", help="destroy the data that the target has")
     return parser
 

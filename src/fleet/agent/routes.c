@@ -286,7 +286,7 @@ static int policy(struct fleet *f, const struct request *rq, struct json **ret, 
 {
     const char *text = "";
     const int r =
-        f->roster.settings.trusted
+        trust_is_for_workers(&f->roster.settings)
             ? trust_get_text(f, &text, e)
             : err_say(e, ERR_PERMISSION_DENIED, "only the servers of this fleet have its policy");
 

@@ -21,7 +21,7 @@ const struct command command_trust = {
     "subcommands:\n"
     "  learn         add this machine and what it has booted to a policy\n"
     "  admit         add a release that no machine has booted yet\n"
-    "  allow         add an image, or a key that signs images\n"
+    "  allow         add an image, or a key that signs images or releases\n"
     "  collect       add what the fleet's machines will boot next\n"
     "  sign          sign a policy with the company's key\n"
     "  check         say whether this machine fits a policy, or why not\n"

@@ -11,32 +11,38 @@ static const struct opt table[] = {
     OPT_STR("from", struct options, from, .arg = "DIR",
             .help = "a release that the policy has, such as the one that the machines run"),
     OPT_LIST("key", struct options, keys, .arg = "FILE,...",
-             .help = "public keys or certificates that verify the releases"),
+             .help = "public keys or certificates that verify the releases; only --from, if the "
+                     "policy lists release keys"),
     OPT_END,
 };
 
-/* Tries each of the given keys, because after a change of the signing key the two releases are
- * signed by different keys. */
-static int read_release(struct fleet *f, char *const *keys, const char *dir, struct release *ret,
-                        struct err *e)
+static int read_release(struct fleet *f, const struct tpm_policy *p, char *const *key_files,
+                        const char *dir, struct release *ret, struct err *e)
 {
-    int r = ERR_NOT_TRUSTED;
+    struct release_keys keys = {0};
 
     /* A URL is refused, because a web server could respond with any release, and the policy's
      * signature would vouch for it. */
     if (release_source_is_url(dir))
         return err_say(e, ERR_USAGE,
                        "expected the directory that 'stead update build' has made, not a URL");
-    if (!keys)
-        return release_source_manifest(f, dir, NULL, ret, e);
-    for (size_t i = 0; r == ERR_NOT_TRUSTED && keys[i]; i++)
-        r = release_source_manifest(f, dir, keys[i], ret, e);
-    if (r == ERR_NOT_TRUSTED)
-        return err_say(e, r,
-                       "%s/" RELEASE_MANIFEST
-                       " has been changed, or was signed with another key than --key",
-                       dir);
-    return r;
+    int r = release_keys_choose(f, p, key_files, NULL, &keys, e);
+    r = r ?: release_source_manifest(f, dir, &keys, ret, e);
+    return r == ERR_NOT_TRUSTED ? err_wrap(e, r, "%s", dir) : r;
+}
+
+/* If the policy lists release keys, the next release needs one of them. The key of the last release
+ * may have been withdrawn, so --key still counts for that one. */
+static int read_releases(struct fleet *f, const struct options *o, const struct tpm_policy *p,
+                         const char *dir, struct release *ret_last, struct release *ret_next,
+                         struct err *e)
+{
+    static const struct tpm_policy no_policy;
+    const int r = read_release(f, o->keys ? &no_policy : p, o->keys, o->from, ret_last, e);
+
+    if (r == ERR_NOT_TRUSTED && !o->keys)
+        return err_say(e, r, "%s; if its key has been withdrawn, give that as --key", e->msg);
+    return r ?: read_release(f, p, p->n_release_keys ? NULL : o->keys, dir, ret_next, e);
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
@@ -48,10 +54,10 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (!o->from)
         return err_say(e, ERR_USAGE, "expected --from with the directory of the present release");
     int r = policy_file_read(f, args[0], NULL, &policy, e);
-    r = r ?: read_release(f, o->keys, o->from, &last, e) ?: read_release(f, o->keys, args[1], &next, e);
+    r = r ?: read_releases(f, o, &policy, args[1], &last, &next, e);
     if (r != 0)
         return r;
-    if (!o->keys)
+    if (!o->keys && !policy.n_release_keys)
         fprintf(stderr, "Warning: without --key, nothing shows that the releases are as you have "
                         "built them.\n");
     const int added = admission_add(&f->a, &policy, &last, &next, fleet_now_s(), e);

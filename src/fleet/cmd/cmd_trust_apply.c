@@ -8,19 +8,22 @@
 #include "fleet/trust/policy_file.h"
 #include "fleet/trust/trust.h"
 #include "fleet/trust/trusted.h"
+#include "fleet/update/release_keys.h"
+#include "fleet/update/updater.h"
 
 /* How long transient failures are retried. An election of etcd or vault passes within this time. */
 #define WAIT_S 30
 
 struct options {
     char *key;
-    bool replace_key, force, dry_run;
+    bool replace_key, withdraw_release_key, force, dry_run;
 };
 
 /* clang-format off */
 static const struct opt table[] = {
     OPT_STR("key", struct options, key, .arg = "FILE", .help = "the company's public key in PEM, which the fleet keeps with its first policy"),
     OPT_BOOL("replace-key", struct options, replace_key, .help = "accept a --key that is not the one that the fleet has"),
+    OPT_BOOL("withdraw-release-key", struct options, withdraw_release_key, .help = "apply it although it withdraws the key of this server's release, or drops the list of release keys"),
     OPT_BOOL("force", struct options, force, .help = "apply it although machines do not fit it or do not respond"),
     OPT_DRY_RUN(struct options),
     OPT_END,
@@ -151,6 +154,37 @@ static int check_servers_can_read(struct fleet *f, const struct change *c, struc
     return 0;
 }
 
+/* Refuses the two changes of the release keys that are easily made by mistake: a list without the
+ * key that is in use, and the loss of the list, which brings a withdrawn key back. */
+static int check_release_keys(struct fleet *f, const struct change *c, struct err *e)
+{
+    static const char key_file[] = UPDATER_OS_DIR "/" UPDATER_KEY_NAME;
+    const struct tpm_policy *next = &c->next.policy;
+    struct tpm_policy old;
+    struct slice key = {0};
+
+    if (c->options->withdraw_release_key)
+        return 0;
+    if (!next->n_release_keys && f->roster.settings.trust.lists_release_keys)
+        return err_say(e, ERR_CONFIG,
+                       "the policy no longer lists release keys, so each machine would accept the "
+                       "key of its running release: if you mean that, give --withdraw-release-key");
+    if (!next->n_release_keys)
+        return 0;
+    const int r = release_key_read(f, key_file, &key, e);
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    const char *running = release_key_fingerprint(&f->a, key);
+    const bool was_withdrawn_before = trust_read_policy(f, &old, e) == 0 && old.n_release_keys &&
+                                      !release_key_find(&f->a, &old, running);
+    if (was_withdrawn_before || release_key_find(&f->a, next, running))
+        return 0;
+    return err_say(
+        e, ERR_CONFIG,
+        "the policy lacks the key of this server's release, so no machine would install what that "
+        "key signs: add it with 'stead trust allow --release-key', or give --withdraw-release-key");
+}
+
 static int store(struct fleet *f, void *change, struct err *e)
 {
     const struct change *c = change;
@@ -170,6 +204,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 
     r = r ?: check_succession(f, &c, e) ?: fleet_retry(f, WAIT_S, regain_access, &c, e);
     r = r ?: fleet_retry(f, WAIT_S, refresh, &c, e) ?: check_servers_can_read(f, &c, e);
+    r = r ?: check_release_keys(f, &c, e);
     if (r < 0)
         return r;
     policy_file_summarize(&c.next.policy);

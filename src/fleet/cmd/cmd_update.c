@@ -1,9 +1,10 @@
 /* stead update, and its subcommands that concern one machine or one release. */
 #include "base/clock.h"
 #include "fleet/cmd/command.h"
+#include "fleet/trust/policy_file.h"
 #include "fleet/update/updater.h"
 
-#define SUBCOMMANDS "build|sign|disk|install|keep|start|stop|status|daemon|unlock"
+#define SUBCOMMANDS "build|sign|verify|disk|install|keep|start|stop|status|daemon|unlock"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -19,6 +20,7 @@ const struct command command_update = {
     "subcommands:\n"
     "  build    make a release from a list of Debian packages\n"
     "  sign     sign a release that was built without its key\n"
+    "  verify   check that a release was signed with an allowed key\n"
     "  disk     write a release to the disk of a new machine\n"
     "  install  have this machine try a release at its next boot\n"
     "  keep     keep the release that this machine has booted\n"
@@ -36,13 +38,57 @@ const struct command command_update_build = {"update build", .program = "stead-r
 const struct command command_update_sign = {"update sign", .program = "stead-release"};
 const struct command command_update_disk = {"update disk", .program = "stead-release"};
 
+struct verify_options {
+    char *policy, **keys;
+};
+
+static const struct opt verify_table[] = {
+    OPT_STR("policy", struct verify_options, policy, .arg = "FILE",
+            .help = "a policy that lists the release keys"),
+    OPT_LIST("key", struct verify_options, keys, .arg = "FILE,...",
+             .help = "public keys or certificates, instead of a policy"),
+    OPT_END,
+};
+
+static int run_verify(struct fleet *f, const void *options, char **args, struct err *e)
+{
+    const struct verify_options *o = options;
+    struct tpm_policy policy = {0};
+    struct release_keys keys = {0};
+    struct release release = {0};
+    int r = o->policy ? policy_file_read(f, o->policy, NULL, &policy, e) : 0;
+
+    r = r ?: release_keys_choose(f, &policy, o->keys, NULL, &keys, e);
+    if (r == 0 && !keys.n)
+        return err_say(e, ERR_USAGE, "expected --key, or a --policy that lists release keys");
+    r = r ?: release_source_manifest(f, args[0], &keys, &release, e);
+    if (r == 0)
+        printf("The release '%s' has the manifest %s, which the key %s has signed.\n", release.name,
+               release.digest, release.signer);
+    return r;
+}
+
+const struct command command_update_verify = {
+    "update verify",
+    "SOURCE",
+    "Checks the signature of a release's manifest, as a machine does before it installs the "
+    "release. SOURCE is the release's directory, as a path or a URL. It reads neither the images "
+    "nor the policy's own signature, and needs no root or fleet.\n",
+    COMMAND_OPTIONS(verify_table, struct verify_options),
+    .n_arguments = 1,
+    .run = run_verify,
+    .anywhere = true,
+};
+
 struct install_options {
-    char *release;
+    char *release, **keys;
     uint64_t trial_ns;
 };
 
 static const struct opt install_table[] = {
     OPT_RELEASE(struct install_options),
+    OPT_LIST("key", struct install_options, keys, .arg = "FILE,...",
+             .help = "public keys or certificates to accept instead of the running release's key"),
     OPT_TRIAL_TIME(struct install_options),
     OPT_END,
 };
@@ -74,7 +120,7 @@ static int run_install(struct fleet *f, const void *options, char **args, struct
         return r;
     cleanup_close int lock = fleet_lock(UPDATER_LOCK, UPDATER_LOCK_WAIT_MS, e);
     r = lock < 0 ? lock : updater_load(f, &updater_system, &u, e);
-    r = r ?: updater_fetch_manifest(&u, args[0], &release, e);
+    r = r ?: updater_fetch_manifest(&u, args[0], o->keys, &release, e);
     r = r ?: release_source_check_name(args[0], o->release, &release, e);
     if (r != 0)
         return r;
@@ -99,7 +145,8 @@ const struct command command_update_install = {
     "update install",
     "SOURCE",
     "Writes a release to the other half of this machine's disk, and has the next boot try it. "
-    "SOURCE is the release's directory, as a path or a URL. It has to be signed with the key of "
+    "SOURCE is the release's directory, as a path or a URL. It has to be signed with a key that "
+    "the fleet's policy lists, or if that lists none, with the key of "
     "the running release. The command does not reboot. Installing the running release withdraws "
     "a trial that has not begun.\n",
     COMMAND_OPTIONS(install_table, struct install_options),

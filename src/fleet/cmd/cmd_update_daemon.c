@@ -135,7 +135,7 @@ static int check_wanted(const void *id, struct err *e)
 static int stage(struct updater *u, const struct rollout *r, struct err *e)
 {
     struct release release = {.digest = ""};
-    const int result = updater_fetch_manifest(u, r->source, &release, e);
+    const int result = updater_fetch_manifest(u, r->source, NULL, &release, e);
 
     if (result == 0 && strcmp(release.digest, r->digest) != 0)
         return err_say(e, ERR_CONFIG,

@@ -150,21 +150,22 @@ static void print_start(const struct fleet *f, const struct start *s)
 static int run_start(struct fleet *f, const void *options, char **args, struct err *e)
 {
     static const char key_file[] = UPDATER_OS_DIR "/" UPDATER_KEY_NAME;
+    const char *running_key = access(key_file, F_OK) == 0 ? key_file : NULL;
     const struct options *o = options;
+    struct release_keys keys = {0};
     struct release release;
     int r = fleet_load_member(f, ROLE_SERVER, e) ?: check_source(f, args[0], e);
 
     /* Each machine verifies the release itself. Checking the signature here, if this server has the
      * key, only reports a bad one sooner. */
-    r = r
-            ?: release_source_manifest(f, args[0], access(key_file, F_OK) == 0 ? key_file : NULL,
-                                       &release, e);
+    r = r ?: release_keys_of_machine(f, NULL, running_key, &keys, e);
+    r = r ?: release_source_manifest(f, args[0], &keys, &release, e);
     r = r ?: release_source_check_name(args[0], o->release, &release, e);
     if (r != 0)
         return r;
     struct start s = {{ROLLOUT_RUNNING, fleet_random_hex(f, 8), args[0], release.name,
                        release.digest, release.measurements, o->parallel,
-                       (int64_t)(o->trial_ns / NS_PER_S), .reason = ""},
+                       (int64_t)(o->trial_ns / NS_PER_S), .reason = "", .signer = release.signer},
                       o};
     r = fleet_retry(f, WAIT_S, store_start, &s, e);
     if (r == 0)

@@ -101,6 +101,7 @@ extern const struct command command_update_start;
 extern const struct command command_update_status;
 extern const struct command command_update_stop;
 extern const struct command command_update_unlock;
+extern const struct command command_update_verify;
 extern const struct command command_upgrade;
 extern const struct command command_webhook;
 

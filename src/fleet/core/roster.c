@@ -161,9 +161,9 @@ int settings_read(struct arena *a, struct json *obj, struct settings *ret, struc
         .known = obj};
     if (trust)
         ret->trust = (struct settings_trust){
-            json_get_i64(trust, "serial", 0), json_get_bool(trust, "required", true),
-            text_member(a, trust, "digest"), text_member(a, trust, "key"),
-            json_get_i64(trust, "machines", 0)};
+            json_get_i64(trust, "serial", 0),   json_get_bool(trust, "required", true),
+            text_member(a, trust, "digest"),    text_member(a, trust, "key"),
+            json_get_i64(trust, "machines", 0), json_get_bool(trust, "lists_release_keys", false)};
     if (version > FORMAT_VERSION)
         return err_say(e, ERR_MALFORMED, "the fleet's settings need a newer release of stead");
     if (version != FORMAT_VERSION || storage < 0 || !settings_are_sound(ret, second, e))
@@ -290,6 +290,9 @@ struct json *settings_json(struct arena *a, const struct settings *s)
         json_set_cstr(part, "digest", json_cstr(a, s->trust.digest));
         json_set_cstr(part, "key", json_cstr(a, s->trust.key));
         json_set_cstr(part, "machines", json_i64(a, s->trust.machines));
+        json_remove(part, SLICE_LIT("lists_release_keys"));
+        if (s->trust.lists_release_keys)
+            json_set_cstr(part, "lists_release_keys", json_bool(a, true));
     }
     return obj;
 }

@@ -48,6 +48,7 @@ struct settings_trust {
     const char *digest; /* The SHA-256 of its text. */
     const char *key;    /* The company's public key as PEM. */
     int64_t machines;   /* How many machines the fleet had when it took the policy. */
+    bool lists_release_keys;
 };
 
 struct settings {

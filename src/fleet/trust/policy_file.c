@@ -2,8 +2,10 @@
 
 #include "base/file.h"
 #include "base/rfc3339.h"
+#include "crypto/x509/read.h"
 #include "fleet/pki/cert.h"
 #include "fleet/update/admission.h"
+#include "fleet/update/release_keys.h"
 
 int policy_file_read(struct fleet *f, const char *path, EVP_PKEY *key, struct tpm_policy *ret,
                      struct err *e)
@@ -30,7 +32,8 @@ int policy_file_read_signed(struct fleet *f, const char *path, EVP_PKEY *key,
     ret->text = (const char *)text.p;
     policy_file_review(f, p);
     ret->trust = (struct settings_trust){p->serial, p->required, text_sha256(&f->a, ret->text),
-                                         cert_key_pem(f, key, PKEY_SPKI)};
+                                         cert_key_pem(f, key, PKEY_SPKI),
+                                         .lists_release_keys = p->n_release_keys > 0};
     return 0;
 }
 
@@ -114,6 +117,18 @@ int policy_file_read_log(struct fleet *f, const char *tpm, const char *path,
     return 0;
 }
 
+static void print_release_key(struct slice der)
+{
+    cleanup_x509 X509 *cert = x509_read_der(der);
+    struct arena a;
+
+    arena_init(&a, TPM_POLICY_ARENA_MAX);
+    printf("  release key '%s': %s\n",
+           text_ascii(&a, x509_common_name(&a, cert), TPM_POLICY_TEXT_MAX),
+           release_key_fingerprint(&a, release_key_of_certificate(&a, der)));
+    arena_deinit(&a);
+}
+
 void policy_file_summarize(const struct tpm_policy *p)
 {
     size_t servers = 0;
@@ -141,4 +156,8 @@ void policy_file_summarize(const struct tpm_policy *p)
     for (size_t i = 0; i < p->n_images; i++)
         printf("  images '%s': %s\n", p->images[i].name,
                p->images[i].key.n ? "signed by a key" : p->images[i].digest);
+    for (size_t i = 0; i < p->n_release_keys; i++)
+        print_release_key(p->release_keys[i]);
+    if (p->n_release_keys)
+        puts("  Machines install no release that another key has signed.");
 }

@@ -61,12 +61,17 @@ int trust_write_copy(struct fleet *f, const char *text, struct err *e)
     return trust_write_key(f, e) ?: fleet_write_file(f, TPM_POLICY_FILE, text, 0644, NULL, e);
 }
 
+bool trust_is_for_workers(const struct settings *s)
+{
+    return s->trusted || s->trust.lists_release_keys;
+}
+
 int trust_mirror(struct fleet *f, struct err *e)
 {
     const struct settings *s = &f->roster.settings;
     const char *text = NULL;
 
-    if (!s->trust.serial || (f->self.role == ROLE_WORKER && !s->trusted))
+    if (!s->trust.serial || (f->self.role == ROLE_WORKER && !trust_is_for_workers(s)))
         return 0;
     return trust_get_text(f, &text, e) ?: trust_write_copy(f, text, e);
 }

@@ -24,8 +24,10 @@ int trust_get_text(struct fleet *f, const char **ret, struct err *e);
  * TPM_POLICY_FILE. */
 int trust_write_key(struct fleet *f, struct err *e);
 int trust_write_copy(struct fleet *f, const char *text, struct err *e);
+/* Whether the workers get the policy too, because they take images or release keys from it. */
+bool trust_is_for_workers(const struct settings *s);
 /* Brings this machine's copies of the policy and its key up to date, if the fleet has a policy.
- * Workers have them only in a trusted fleet. */
+ * Workers have them only if trust_is_for_workers says so. */
 int trust_mirror(struct fleet *f, struct err *e);
 /* Puts the fleet's policy back into etcd from this server's copy, if etcd lacks it. Returns 0,
  * ERR_CONFIG if the copy is not the policy that the settings name, or a failure of etcd. */

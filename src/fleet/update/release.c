@@ -53,7 +53,7 @@ static bool read_events(struct arena *a, const struct json *events, struct relea
 
 int release_read(struct arena *a, struct slice text, struct release *ret, struct err *e)
 {
-    struct release r = {0};
+    struct release r = {.signer = ""};
     struct json *obj;
 
     if (text.n > RELEASE_MANIFEST_MAX)

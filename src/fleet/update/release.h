@@ -47,6 +47,8 @@ struct release {
     uint8_t kernel[SHA256_BYTES];   /* The kernel within the image, where the firmware loads it. */
     struct tpm_measurement *events; /* The events that extend PCR_KERNEL_IMAGE, in their order. */
     size_t n_events;
+    /* The fingerprint of the key that has verified the manifest, or "" if none has. */
+    const char *signer;
 };
 
 /* Whether the text may name a release. Such a name is safe to print. */

@@ -4,10 +4,7 @@
 #include <sys/stat.h>
 
 #include "base/clock.h"
-#include "base/utf8.h"
 #include "base/version.h"
-#include "crypto/signature.h"
-#include "crypto/x509/read.h"
 
 #define CONNECT_MS 10000
 /* A server that sends less than this for so long has stalled. */
@@ -85,42 +82,36 @@ static int fetch_small(struct fleet *f, const char *source, const char *name, st
     return fetch(f, source, name, &d, e);
 }
 
-static int verify(struct fleet *f, const char *source, const char *key_file, struct slice text,
-                  struct err *e)
+static int verify(struct fleet *f, const char *source, const struct release_keys *keys,
+                  struct slice text, const char **ret_signer, struct err *e)
 {
     cleanup_buf struct buf signature = {.max = PKEY_SIGNATURE_MAX};
-    cleanup_pkey EVP_PKEY *key = NULL;
-    const char *pem;
-    const int r = fleet_read_file(f, key_file, &pem, e)
-                      ?: fetch_small(f, source, RELEASE_SIGNATURE, &signature, e);
+    const int r = fetch_small(f, source, RELEASE_SIGNATURE, &signature, e);
 
     if (r < 0)
         return r;
-    const struct slice blocks = utf8_skip_mark(slice_str(pem));
-    cleanup_x509 X509 *cert = x509_read_pem(blocks);
-    key = cert ? X509_get_pubkey(cert) : NULL;
-    if (!key && pkey_read_public_pem(blocks, &key) < 0)
-        return err_say(e, ERR_MALFORMED, "%s has no public key or certificate in PEM", key_file);
-    if (!signature_verifies(key, EVP_sha256(), text, buf_slice(&signature)))
+    *ret_signer = release_keys_find_signer(&f->a, keys, text, buf_slice(&signature));
+    if (!*ret_signer)
         return err_say(e, ERR_NOT_TRUSTED,
-                       RELEASE_MANIFEST " has been changed, or was signed with another key than "
-                                        "the release that this machine runs");
+                       RELEASE_MANIFEST " has been changed, or was signed with another key than %s",
+                       keys->origin);
     return 0;
 }
 
-int release_source_manifest(struct fleet *f, const char *source, const char *key_file,
+int release_source_manifest(struct fleet *f, const char *source, const struct release_keys *keys,
                             struct release *ret, struct err *e)
 {
     cleanup_buf struct buf text = {.max = RELEASE_MANIFEST_MAX};
-    const char *last = strrchr(source, '/');
+    const char *last = strrchr(source, '/'), *signer = "";
 
     if (strcmp(last ? last + 1 : source, RELEASE_MANIFEST) == 0)
         return err_say(e, ERR_USAGE, "name the release's directory, and not its " RELEASE_MANIFEST);
     int r = fetch_small(f, source, RELEASE_MANIFEST, &text, e);
-    if (r == 0 && key_file)
-        r = verify(f, source, key_file, buf_slice(&text), e);
+    if (r == 0 && keys->n)
+        r = verify(f, source, keys, buf_slice(&text), &signer, e);
     if (r == 0 && release_read(&f->a, buf_slice(&text), ret, e) < 0)
         return err_wrap(e, ERR_MALFORMED, RELEASE_MANIFEST);
+    ret->signer = signer;
     return r;
 }
 

@@ -10,16 +10,16 @@
 
 #include "fleet/fleet.h"
 #include "fleet/update/release.h"
+#include "fleet/update/release_keys.h"
 #include "http-client/http.h"
 
 /* Runs one download, and gives up on a server that stalls. It fails as http_download_run does. */
 int release_source_download(struct http_download *d, const struct http_redirect_rules *redirects,
                             struct err *e);
 bool release_source_is_url(const char *source);
-/* Reads the manifest, and verifies it with the public key or certificate in key_file unless that is
- * NULL. Returns 0, a negated errno, ERR_MALFORMED, ERR_NOT_TRUSTED, or what http_download_run does.
- */
-int release_source_manifest(struct fleet *f, const char *source, const char *key_file,
+/* Reads the manifest, and verifies it unless there are no keys. Returns 0, a negated errno,
+ * ERR_MALFORMED, ERR_NOT_TRUSTED, or what http_download_run does. */
+int release_source_manifest(struct fleet *f, const char *source, const struct release_keys *keys,
                             struct release *ret, struct err *e);
 
 /* A server could respond with any release that was ever signed. So the release has to have the

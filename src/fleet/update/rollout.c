@@ -61,7 +61,8 @@ int rollout_read(struct arena *a, const struct settings *s, struct rollout *ret,
         .parallel = json_get_i64(obj, "parallel", 0),
         .trial_s = json_get_i64(obj, "trial_s", 0),
         .reason = ascii(a, obj, "reason", ERR_MSG_MAX),
-        .skip = ascii(a, obj, "skip", ROLLOUT_SKIP_MAX)};
+        .skip = ascii(a, obj, "skip", ROLLOUT_SKIP_MAX),
+        .signer = ascii(a, obj, "signer", DIGEST_HEX)};
     if (!obj)
         return 0;
     if (ret->state == ROLLOUT_NONE || !*ret->id || strlen(ret->digest) != DIGEST_HEX ||
@@ -93,6 +94,7 @@ bool rollout_write(struct arena *a, const struct rollout *r, struct settings *s)
         {"pcr_11", text_hex(a, slice_of(r->measurements.pcr, SHA256_BYTES))},
         {"reason", r->reason},
         {"skip", r->skip},
+        {"signer", r->signer},
     };
 
     assert(s->known && r->state != ROLLOUT_NONE);

@@ -61,6 +61,7 @@ struct rollout {
     size_t n_turns;
     const char *reason; /* Why the roll-out has stopped by itself, or "". */
     const char *skip; /* The names of the machines that the roll-out leaves out, between commas. */
+    const char *signer; /* As in struct release. */
 };
 
 /* obj may be NULL. What cannot be read has the phase UPDATE_UNSUPPORTED. */

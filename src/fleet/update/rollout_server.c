@@ -5,11 +5,14 @@
 #include "fleet/core/window.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/admission.h"
+#include "fleet/update/release_keys.h"
 
 int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struct machine *m,
                            struct tpm_policy **policy, struct err *e)
 {
-    if (!f->roster.settings.trust.required)
+    const struct settings_trust *trust = &f->roster.settings.trust;
+
+    if (!trust->required && !trust->lists_release_keys)
         return 0;
     if (!*policy) {
         struct tpm_policy *p = arena_alloc(&f->a, sizeof *p);
@@ -19,6 +22,14 @@ int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struc
             return result;
         *policy = p;
     }
+    /* The machines verified the release when they fetched it, and its key may have been withdrawn
+     * since. */
+    if ((*policy)->n_release_keys && !release_key_find(&f->a, *policy, r->signer))
+        return err_say(e, ERR_PERMISSION_DENIED,
+                       "the release '%s' was not verified with a key that the policy lists now",
+                       r->release);
+    if (!trust->required)
+        return 0;
     const int verdict =
         m->tpm.release ? admission_check(*policy, m->tpm.release, &r->measurements, fleet_now_s())
                        : ERR_NOT_FOUND;

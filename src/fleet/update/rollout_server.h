@@ -7,9 +7,9 @@
 #include "fleet/fleet.h"
 #include "fleet/update/rollout.h"
 
-/* Decides whether the fleet's policy would still accept the machine after it has booted the
- * roll-out's release. policy is NULL at first, and keeps the policy for later calls. Returns 0,
- * ERR_PERMISSION_DENIED, or a failure to read the policy. */
+/* Decides whether the fleet's policy accepts the key of the roll-out's release, and would still
+ * accept the machine after it has booted that release. policy is NULL at first, and keeps the
+ * policy for later calls. Returns 0, ERR_PERMISSION_DENIED, or a failure to read the policy. */
 int rollout_check_admitted(struct fleet *f, const struct rollout *r, const struct machine *m,
                            struct tpm_policy **policy, struct err *e);
 /* Gives and ends turns by f->roster, which has just been read from etcd. Returns 0, ERR_MALFORMED,

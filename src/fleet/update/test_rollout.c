@@ -47,8 +47,8 @@ static struct roster roster_of(const char *letters)
 
 static struct rollout running(int64_t parallel, const char *turns)
 {
-    struct rollout r = {ROLLOUT_RUNNING,      "now", "/r",         "2",       NEW,
-                        .parallel = parallel, 600,   .reason = "", .skip = ""};
+    struct rollout r = {ROLLOUT_RUNNING,      "now", "/r",         "2",        NEW,
+                        .parallel = parallel, 600,   .reason = "", .skip = "", .signer = ""};
 
     for (; *turns; turns++)
         r.turns[r.n_turns++] = text_copy(&arena, slice_of(turns, 1));

@@ -172,11 +172,17 @@ static int settle(struct updater *u, enum update_phase phase, struct err *e)
     return sync_firmware(u, e) ?: write_state(u, e) ?: sync_guard(u, e);
 }
 
-int updater_fetch_manifest(const struct updater *u, const char *source, struct release *ret,
-                           struct err *e)
+int updater_fetch_manifest(const struct updater *u, const char *source, char *const *key_files,
+                           struct release *ret, struct err *e)
 {
-    return release_source_manifest(u->f, source, path_in(u, u->paths->os_dir, UPDATER_KEY_NAME),
-                                   ret, e);
+    const char *running_key = path_in(u, u->paths->os_dir, UPDATER_KEY_NAME);
+    struct release_keys keys = {0};
+    const int r = release_keys_of_machine(u->f, key_files, running_key, &keys, e);
+
+    if (r != 0)
+        return r;
+    assert(keys.n > 0);
+    return release_source_manifest(u->f, source, &keys, ret, e);
 }
 
 static bool is_encrypted(const struct updater *u)

@@ -52,9 +52,10 @@ struct update_progress updater_progress(const struct updater *u);
 
 /* Brings the firmware and the initrd's guard in line with the state, as after a crash. */
 int updater_sync(const struct updater *u, struct err *e);
-/* Reads a manifest, and verifies it with the key of the running release. */
-int updater_fetch_manifest(const struct updater *u, const char *source, struct release *ret,
-                           struct err *e);
+/* Reads a manifest, and verifies it with the keys of release_keys_of_machine. key_files is the
+ * option --key, or NULL. */
+int updater_fetch_manifest(const struct updater *u, const char *source, char *const *key_files,
+                           struct release *ret, struct err *e);
 /* Writes a release whose manifest is verified to the other slot. Returns ERR_CONFIG if that slot is
  * the kept one, or the release is for another architecture or of a retired generation. */
 int updater_stage(struct updater *u, const struct release_source *source,
