@@ -17,6 +17,10 @@
 #define RUNLOG_BOOT_PCRS       0x7bffU
 #define RUNLOG_BOOT_PCRS_BYTES ((size_t)14 * SHA256_BYTES)
 
+/* When a trusted fleet rotates the log, at least this much of its end stays on the machine. That is
+ * about 30,000 starts, which a server that is behind can still copy. */
+#define RUNLOG_KEPT_BYTES ((size_t)16 << 20)
+
 /* Longer texts are cut, so that an image cannot stay out of the log by the length of its name. */
 #define RUNLOG_TEXT_MAX 512
 /* The longest line of the log. All texts of an entry fit, even if each byte is escaped to six. */

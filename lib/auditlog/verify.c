@@ -13,10 +13,13 @@ struct verifier {
      * lines. */
     const uint8_t *old_at;
     struct { /* the last entry that has read the TPM */
-        uint64_t line;
+        uint64_t line, time_ns;
         uint32_t boot;
         uint8_t before[SHA256_BYTES], after[SHA256_BYTES];
     } pcr;
+    /* The last entry since the last anchor that may be the first of a boot. Its line may be 0. */
+    struct runlog_break start;
+    bool cleared; /* RUNLOG_CLEARED has been reported since the last anchor. */
 };
 
 int runlog_key_anchor(struct slice text, uint64_t *ret)
@@ -98,16 +101,60 @@ static int check_signatures(const struct verifier *v, const struct runlog_entry 
                     v->verdict->anchored_line + 1, v->line);
 }
 
-static int check_counter(const struct verifier *v, uint64_t counter, struct err *e)
+static bool is_zero(const uint8_t *pcr)
+{
+    return same(pcr, (uint8_t[SHA256_BYTES]){0});
+}
+
+static void report(const struct verifier *v, struct runlog_break found)
+{
+    if (v->expected->on_break)
+        v->expected->on_break(v->expected->ctx, &found);
+}
+
+/* Clearing a TPM sets its boot count to zero. So the count falls, or a boot that has begun with a
+ * zero PCR has the count of the one before. If the count rises even so, only the counter's gap at
+ * the next anchor shows the clearing. */
+static void notice_clearing(struct verifier *v, const struct runlog_entry *entry)
+{
+    if (!entry->has_tpm || !v->pcr.line)
+        return;
+    const bool follows = same(entry->pcr, v->pcr.after) || same(entry->pcr, v->pcr.before);
+    const bool repeats_boot = entry->boot == v->pcr.boot && is_zero(entry->pcr) && !follows;
+    if (entry->boot != v->pcr.boot || is_zero(entry->pcr))
+        v->start = (struct runlog_break){RUNLOG_CLEARED, v->line, entry->time_ns};
+    if (entry->boot >= v->pcr.boot && !repeats_boot)
+        return;
+    report(v, v->start);
+    v->cleared = true;
+    v->pcr.line = 0;
+}
+
+static void report_counter_gap(const struct verifier *v, const struct runlog_entry *anchor)
+{
+    if (v->cleared)
+        return;
+    if (v->start.line)
+        report(v, v->start);
+    else
+        report(v, (struct runlog_break){RUNLOG_COUNTER_GAP, v->line, anchor->time_ns,
+                                        v->verdict->anchored_ns});
+}
+
+static int check_counter(const struct verifier *v, const struct runlog_entry *anchor, struct err *e)
 {
     const uint64_t before = v->verdict->counter, known = v->expected->anchor;
+    const uint64_t counter = anchor->counter;
+    const bool has_gap = before && counter != before + 1;
 
     if (!before && known && counter > known)
         return err_say(e, ERR_NOT_TRUSTED,
                        "the log was replaced or begun anew: its first anchor is %" PRIu64
                        ", and the key was taken at anchor %" PRIu64,
                        counter, known);
-    if (before && counter != before + 1)
+    if (has_gap && v->expected->on_break)
+        report_counter_gap(v, anchor);
+    else if (has_gap)
         return err_say(e, ERR_NOT_TRUSTED,
                        "anchor %" PRIu64 " in line %" PRIu64 " follows anchor %" PRIu64
                        " in line %" PRIu64
@@ -125,8 +172,7 @@ static int check_pcr(const struct verifier *v, const struct runlog_entry *entry,
     /* A nonzero PCR at the first entry of a boot is no fault, even with exclusive_pcr, because
      * systemd may extend the PCR during the boot. */
     if (!v->pcr.line || entry->boot > v->pcr.boot)
-        return same(entry->pcr, (uint8_t[SHA256_BYTES]){0}) ||
-                       (!v->pcr.line && v->expected->lacks_beginning)
+        return is_zero(entry->pcr) || (!v->pcr.line && v->expected->lacks_beginning)
                    ? 0
                    : note(v, v->line,
                           "is the first of its boot, but PCR 15 was not zero: another program "
@@ -145,7 +191,7 @@ static int check_pcr(const struct verifier *v, const struct runlog_entry *entry,
                        "PCR 15 in line %" PRIu64 " does not follow from line %" PRIu64
                        ": a start was removed or changed here",
                        v->line, v->pcr.line);
-    v->verdict->unexplained_line = v->line;
+    report(v, (struct runlog_break){RUNLOG_PCR_GAP, v->line, entry->time_ns, v->pcr.time_ns});
     return note(v, v->line,
                 "has an unexplained PCR 15: another program extended it, or a start was removed or "
                 "changed before it was anchored");
@@ -156,6 +202,7 @@ static void follow_pcr(struct verifier *v, const struct runlog_entry *entry, str
     uint8_t digest[SHA256_BYTES];
 
     v->pcr.line = v->line;
+    v->pcr.time_ns = entry->time_ns;
     v->pcr.boot = entry->boot;
     memcpy(v->pcr.before, entry->pcr, SHA256_BYTES);
     memcpy(v->pcr.after, entry->pcr, SHA256_BYTES);
@@ -186,7 +233,11 @@ static int check_line(struct verifier *v, struct arena *a, struct slice line, co
         r = check_chain(v, &entry, at, e);
     }
     if (r == 0 && entry.kind == RUNLOG_ANCHOR)
-        r = check_signatures(v, &entry, e) ?: check_counter(v, entry.counter, e);
+        r = check_signatures(v, &entry, e);
+    if (r == 0 && v->expected->on_break)
+        notice_clearing(v, &entry);
+    if (r == 0 && entry.kind == RUNLOG_ANCHOR)
+        r = check_counter(v, &entry, e);
     r = r ?: check_pcr(v, &entry, e);
     if (r == 0 && entry.has_tpm)
         follow_pcr(v, &entry, line);
@@ -194,8 +245,9 @@ static int check_line(struct verifier *v, struct arena *a, struct slice line, co
         return r;
     const bool has_nonce = entry.nonce.n && slice_eq(entry.nonce, v->expected->nonce);
     *v->verdict = (struct runlog_verdict){v->line, entry.time_ns, entry.counter,
-                                          has_nonce ? v->line : v->verdict->nonce_line,
-                                          v->verdict->unexplained_line};
+                                          has_nonce ? v->line : v->verdict->nonce_line};
+    v->start.line = 0;
+    v->cleared = false;
     return 0;
 }
 
@@ -239,6 +291,10 @@ int runlog_verify(struct slice log, const struct runlog_expected *expected,
     if (log.n && is_converted(log))
         return err_say(e, ERR_MALFORMED,
                        "the log has CRLF line ends or a byte order mark; copy it byte for byte");
+    if (slice_starts(log, SLICE_LIT("\0\0\0\0")) && log.n > RUNLOG_KEPT_BYTES)
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the log's beginning was erased, as a trusted fleet does once its servers "
+                       "have a copy: verify that with 'stead trust audit'");
     arena_init(&a, RUNLOG_ARENA_MAX);
     const uint8_t *end = log.p;
     while (r == 0 && log.n) {

@@ -10,6 +10,21 @@
 /* Begins the line of a key file that names an anchor. PEM readers skip that line. */
 #define RUNLOG_ANCHOR_LABEL "Anchor:"
 
+/* The places at which an entry does not follow from the state in which the TPM was before. */
+enum runlog_break_kind {
+    RUNLOG_CLEARED,     /* The entry is the first after the TPM was cleared. */
+    RUNLOG_COUNTER_GAP, /* Anchors are missing before this one, within one boot. */
+    RUNLOG_PCR_GAP,     /* Something has extended PCR 15 that is not in the log. */
+};
+
+struct runlog_break {
+    enum runlog_break_kind kind;
+    uint64_t line, time_ns;
+    /* The time of the last anchor before a gap in the counter, or of the last entry before one in
+     * the PCR. */
+    uint64_t before_ns;
+};
+
 struct runlog_expected {
     EVP_PKEY *key;
     uint64_t anchor; /* The log must have an anchor with this counter. With 0, none is required. */
@@ -19,13 +34,16 @@ struct runlog_expected {
     bool lacks_end;       /* More of the log will follow the text, so the text needs no anchor. */
     const struct runlog_checkpoint
         *checkpoint; /* An optional checkpoint, which follows the text and carries the nonce. */
+    /* If this is set, a break is reported and is no fault. The breaks of one kind come in the order
+     * of their lines. */
+    void (*on_break)(void *ctx, const struct runlog_break *found);
+    void *ctx;
 };
 
 struct runlog_verdict {
     uint64_t anchored_line;        /* the line of the last valid anchor, or 0 */
     uint64_t anchored_ns, counter; /* the time and counter of the last valid anchor */
     uint64_t nonce_line;           /* the line of the anchor with the expected nonce, or 0 */
-    uint64_t unexplained_line;     /* the last line that exclusive_pcr would refuse, or 0 */
 };
 
 /* Reads the counter in the line "Anchor: N" of a key's file, or gives 0 if it has no such line.

@@ -126,6 +126,18 @@ static void write_firmware(struct json_writer *w, const struct tpm_policy *p)
     json_write_array_end(w);
 }
 
+static void write_acknowledged(struct json_writer *w, const struct tpm_policy *p)
+{
+    json_write_array(w);
+    for (size_t i = 0; i < p->n_acknowledged; i++) {
+        json_write_object(w);
+        json_write_str(member(w, "machine"), slice_str(p->acknowledged[i].machine));
+        json_write_str(member(w, "problem"), slice_str(p->acknowledged[i].problem));
+        json_write_object_end(w);
+    }
+    json_write_array_end(w);
+}
+
 static int too_large(struct err *e)
 {
     return err_say(e, ERR_LIMIT, "a policy has at most %zu bytes: remove old releases",
@@ -167,6 +179,8 @@ static int write_compact(const struct tpm_policy *p, struct slice signature, str
         write_changes(member(w, "pcr7_changes"), p);
     if (p->n_new_firmware)
         write_firmware(member(w, "new_firmware"), p);
+    if (p->n_acknowledged)
+        write_acknowledged(member(w, "acknowledged"), p);
     if (signature.n)
         json_write_base64(member(w, "signature"), signature);
     json_write_object_end(w);

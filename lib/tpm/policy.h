@@ -103,6 +103,12 @@ struct tpm_policy_firmware {
     int64_t not_after_s;
 };
 
+/* Says that the company knows of a problem that `stead trust audit` reports. */
+struct tpm_policy_acknowledgement {
+    const char *machine; /* The ID of the machine's log. */
+    const char *problem; /* The problem's text, cut to TPM_POLICY_TEXT_MAX. */
+};
+
 struct tpm_policy {
     /* A fleet accepts a new policy only if its serial is higher than the current one's. */
     int64_t serial;
@@ -120,6 +126,8 @@ struct tpm_policy {
     struct tpm_policy_change *pcr7_changes;
     struct tpm_policy_firmware *new_firmware;
     size_t n_pcr7_changes, n_new_firmware;
+    struct tpm_policy_acknowledgement *acknowledged;
+    size_t n_acknowledged;
 };
 
 /* Whether it is "sha256:" or, for an image ID of rkt, "sha512-", and 64 digits in lower case. */
@@ -150,6 +158,9 @@ int tpm_policy_check_ek_cert(const struct tpm_policy *p, struct slice der, struc
 /* Returns the entry for that endorsement key, or NULL. */
 struct tpm_policy_machine *tpm_policy_find_machine(const struct tpm_policy *p,
                                                    const uint8_t ek[SHA256_BYTES]);
+/* Whether the policy acknowledges that problem of the log with that ID. Only the first
+ * TPM_POLICY_TEXT_MAX bytes of the problem count. */
+bool tpm_policy_acknowledges(const struct tpm_policy *p, const char *machine, const char *problem);
 /* Finds the first release whose values are all among pcrs and which has not expired at now_s.
  * Returns 0, or ERR_PERMISSION_DENIED with the nearest release and its first PCR that differs. *ret
  * is then that nearest release, or NULL if the policy has none. ek is as for

@@ -191,3 +191,12 @@ const struct tpm_measurement *tpm_release_next_event(const struct tpm_release *r
             return &release->events[i];
     return NULL;
 }
+
+bool tpm_policy_acknowledges(const struct tpm_policy *p, const char *machine, const char *problem)
+{
+    for (size_t i = 0; i < p->n_acknowledged; i++)
+        if (strcmp(p->acknowledged[i].machine, machine) == 0 &&
+            strncmp(p->acknowledged[i].problem, problem, TPM_POLICY_TEXT_MAX) == 0)
+            return true;
+    return false;
+}

@@ -301,6 +301,17 @@ static void read_firmware(struct reader *r, const struct json *obj, void *ret)
     read_time(r, json_get(obj, "not_after"), &firmware->not_after_s);
 }
 
+static void read_acknowledgement(struct reader *r, const struct json *obj, void *ret)
+{
+    static const struct field fields[] = {{"machine", JSON_STR}, {"problem", JSON_STR}, {NULL}};
+    struct tpm_policy_acknowledgement *known = ret;
+
+    if (!has_fields(r, obj, fields))
+        return;
+    known->machine = read_text(r, json_get(obj, "machine"));
+    known->problem = read_text(r, json_get(obj, "problem"));
+}
+
 static void read_policy(struct reader *r, const struct json *obj, struct tpm_policy *p)
 {
     static const struct field fields[] = {{"format", JSON_STR},
@@ -313,6 +324,7 @@ static void read_policy(struct reader *r, const struct json *obj, struct tpm_pol
                                           {"release_keys", JSON_ARR, true},
                                           {"pcr7_changes", JSON_ARR, true},
                                           {"new_firmware", JSON_ARR, true},
+                                          {"acknowledged", JSON_ARR, true},
                                           {"signature", JSON_STR, true},
                                           {NULL}};
     const struct json *machines = json_get(obj, "machines");
@@ -336,6 +348,8 @@ static void read_policy(struct reader *r, const struct json *obj, struct tpm_pol
                                 read_change, &p->n_pcr7_changes);
     p->new_firmware = read_list(r, json_get(obj, "new_firmware"), sizeof *p->new_firmware,
                                 read_firmware, &p->n_new_firmware);
+    p->acknowledged = read_list(r, json_get(obj, "acknowledged"), sizeof *p->acknowledged,
+                                read_acknowledgement, &p->n_acknowledged);
     p->signature = read_base64(r, json_get(obj, "signature"));
     const struct tpm_policy_machine *m = p->machines;
     for (const struct json *at = machines ? machines->first : NULL; at && r->result == 0;

@@ -58,6 +58,7 @@ static const struct command *const commands[] = {
     &command_trust_collect,
     &command_trust_apply,
     &command_trust_audit,
+    &command_trust_acknowledge,
     &command_trust_check,
     &command_trust_learn,
     &command_trust_machines,

@@ -65,7 +65,7 @@ FILES = {
     "vault's snapshot is changed": (with_vault(flipped(gzip.compress(SAMPLE), 9000)), 1, "vault's snapshot is damaged"),
     "vault's snapshot is empty": (with_vault(b""), 1, "vault's snapshot is damaged"),
     "vault's snapshot is a text": (with_vault(b"denied"), 1, "vault's snapshot is damaged"),
-    "newer format": (repacked("backup.json", lambda text: text.replace(b'"version":1', b'"version":2')), 1, "newer release"),
+    "newer format": (repacked("backup.json", lambda text: text.replace(b'"version":1', b'"version":3')), 1, "newer release"),
     "huge manifest": (repacked("backup.json", lambda text: text + b" " * 300000), 1, "too large"),
 }
 

@@ -59,11 +59,17 @@ def write_old_log(path: Path) -> None:
 def audit(server: Machine, *problems: str, since: str = "2021-01-01T00:00:00Z") -> dict[str, Any]:
     done = server.run("stead", "trust", "audit", "--refresh", "--json", f"--since={since}", status=None)
     assert done.returncode < 2, done.stderr
-    machines = {m["name"]: m for m in json.loads(done.stdout)["machines"]}
+    (server.root / "report.json").write_text(done.stdout)
+    machines = {m["name"]: m for m in sorted(json.loads(done.stdout)["machines"], key=lambda m: m["member"])}
     found = [f"{name}: {problem}" for name, m in machines.items() for problem in m["problems"]]
     assert len(found) == len(problems) and all(map(str.startswith, found, problems)), found
     assert done.returncode == bool(problems) and "The last attempt" not in done.stdout
     return machines
+
+
+def acknowledge(server: Machine) -> None:
+    """Acknowledges what the last audit has found."""
+    server.sh("stead trust acknowledge policy /report.json; stead trust sign policy --key key; stead trust apply policy")
 
 
 def now(machine: Machine) -> str:
@@ -191,8 +197,11 @@ def test_another_history_replaces_no_copy(site: Site) -> None:
         assert starts(audit(a, "w: rkt's log does not continue its copy")["w"]) == [("one", True)] * 2
     assert "cannot copy the logs of w" in a.sh("stead status || true")
     log.write_bytes(good)
-    audit(a)
+    assert starts(audit(site.b, "w: rkt's log does not continue its copy")["w"]) == [("one", True)] * 2
+    audit(a, "w: rkt's log does not continue its copy")
     assert "cannot copy" not in a.sh("stead status || true")
+    acknowledge(a)
+    audit(a)
 
 
 def test_starts_name_the_release_of_their_boot(site: Site) -> None:
@@ -210,12 +219,14 @@ def test_starts_name_the_release_of_their_boot(site: Site) -> None:
 def test_a_start_that_was_removed_before_its_copy_is_missed(site: Site) -> None:
     site.w.sh(f"cp /{RKT_LOG} before; {RUN}; cp before /{RKT_LOG}")
     audit(site.a, "w: PCR 15 shows that an entry is missing")
+    site.w.sh(RUN)
 
 
-def test_a_new_log_and_a_new_copy_end_the_failure(site: Site) -> None:
+def test_an_acknowledged_refusal_begins_a_new_copy_and_keeps_the_old(site: Site) -> None:
     site.w.sh(f"mv /{RKT_LOG} .")
-    site.a.sh(f"flock /run/stead-fleet/log-copier.lock mv /{COPIES}/machines/w.* .")
-    assert starts(audit(site.a)["w"]) == []
+    audit(site.a, "w: rkt's log does not continue its copy", "w: PCR 15 shows")
+    acknowledge(site.a)
+    assert starts(audit(site.a)["w"]) == [] and site.a.sh("stead trust audit | grep -c '^Former machine w'") == "2"
     site.w.sh(RUN)
     assert starts(audit(site.a)["w"]) == [("two", True)]
 
@@ -224,7 +235,7 @@ def test_entries_that_vault_has_rotated_away_are_named(site: Site) -> None:
     put = f"VAULT_TOKEN={site.fleet.root_token} stead vault kv put secret/small a=b"
     site.a.sh(f"""exec 9</run/stead-fleet/log-copier.lock; flock 9; {put}; rm /{VAULT_LOG}; systemctl reload stead-vault
                   until test -s /{VAULT_LOG}; do {put}; done""")
-    assert "are missing" in audit(site.a, "a: vault-")["a"]["problems"][0]
+    audit(site.a, "a: vault's log lacks the entries")
 
 
 def test_a_block_that_a_power_cut_has_zeroed_leaves_only_a_gap(site: Site) -> None:
@@ -232,7 +243,7 @@ def test_a_block_that_a_power_cut_has_zeroed_leaves_only_a_gap(site: Site) -> No
     put = f"VAULT_TOKEN={site.fleet.root_token} stead vault kv put secret/small a=b"
     a.sh(f"""exec 9</run/stead-fleet/log-copier.lock; flock 9; end=$(stat -c %s /{VAULT_LOG}); {put}
              dd if=/dev/zero of=/{VAULT_LOG} bs=1 seek=$((end + 9)) count=99 conv=notrunc""")
-    assert "is missing" in audit(a, "a: vault-", since=since)["a"]["problems"][0]
+    audit(a, "a: vault's log lacks the entries", since=since)
     audit(a, since=now(a))
 
 
@@ -252,4 +263,4 @@ def test_the_settings_are_watched_and_a_copy_outlives_its_machine(site: Site) ->
     site.w.sh("rm /etc/rkt/log.d/*")
     site.a.until("sleep 2; stead status | grep 'rkt may not log its pods'")
     site.w.sh("stead repair; grep require /etc/rkt/log.d/*; stead leave; rmdir /etc/rkt/log.d")
-    site.a.until("sleep 1; stead trust audit --refresh | grep '^Former machine w, copied at 2'")
+    assert site.a.sh("stead trust audit --refresh | grep -c '^Former machine w, copied at 2'") == "3"

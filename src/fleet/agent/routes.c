@@ -30,6 +30,8 @@
 #include "fleet/status/report.h"
 #include "fleet/status/usage_file.h"
 #include "fleet/trust/challenger.h"
+#include "fleet/trust/log_copier.h"
+#include "fleet/trust/log_peer.h"
 #include "fleet/trust/log_source.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/prover.h"
@@ -242,7 +244,8 @@ static int leave(struct fleet *f, const struct request *rq, struct json **ret, s
         return err_say(e, ERR_USAGE, "a server leaves through another");
     if (r == 0 && json_get_bool(rq->body, "dry_run", false))
         r = membership_check_removal(f, m.name, e);
-    else if (r == 0 && (r = membership_remove(f, &m, e)) == 0)
+    else if (r == 0 &&
+             (r = log_copier_before_removal(f, &m, e) ?: membership_remove(f, &m, e)) == 0)
         log_info("agent", "a machine has left", LOG_STR("machine", m.name));
     return r == ERR_NOT_FOUND ? 0 : r;
 }
@@ -397,6 +400,11 @@ static int log_part(struct fleet *f, const struct request *rq, struct json **ret
     return log_source_part(f, rq->body, ret, e);
 }
 
+static int log_copy(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return log_peer_serve(f, rq->body, ret, e);
+}
+
 static int deny(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
     *ret = kubernetes_denial(rq->a);
@@ -455,6 +463,7 @@ static const struct route routes[] = {
     {QUOTE_ROUTE, quote, CALLER_SERVER, QUEUE_TPM},
     {LOG_CHECKPOINT_ROUTE, checkpoint, CALLER_SERVER, QUEUE_TPM},
     {LOG_PART_ROUTE, log_part, CALLER_SERVER, QUEUE_LOGS},
+    {LOG_PEER_ROUTE, log_copy, CALLER_SERVER, QUEUE_LOGS, .servers_only = true},
     {"/v1/challenge", challenge, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,
      .needs_quorum = true},
     {"/v1/sign", sign, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true, .needs_quorum = true,

@@ -8,12 +8,14 @@
 #include "crypto/digest.h"
 #include "wire/tar.h"
 
-#define FORMAT_VERSION 1
-#define MANIFEST       "backup.json"
-#define SUMS           "SHA256SUMS"
-#define CHUNK_BYTES    ((size_t)64 * 1024)
+/* Version 2 is version 1 with ARCHIVE_LOGS. */
+#define FORMAT_VERSION      1
+#define FORMAT_VERSION_LOGS 2
+#define MANIFEST            "backup.json"
+#define SUMS                "SHA256SUMS"
+#define CHUNK_BYTES         ((size_t)64 * 1024)
 /* The size limit of the archive's text files. The manifest has a few certificates and servers, and
- * the checksums are three lines. */
+ * the checksums are four lines. */
 #define TEXT_MAX ((uint64_t)256 * 1024)
 
 static const uint8_t zeros[2 * TAR_BLOCK];
@@ -117,7 +119,7 @@ int archive_write(struct arena *a, int fd, const struct manifest *m, const char 
     struct json *obj = text_object(a, "release", stead_version, "server", m->server, NULL);
     struct stream s = {a, fd, m->time_s, ""};
 
-    json_set_cstr(obj, "version", json_i64(a, FORMAT_VERSION));
+    json_set_cstr(obj, "version", json_i64(a, m->has_logs ? FORMAT_VERSION_LOGS : FORMAT_VERSION));
     json_set_cstr(obj, "time_s", json_i64(a, m->time_s));
     json_set_cstr(obj, "revision", json_i64(a, m->revision));
     json_set_cstr(obj, "roster", roster_json(a, &m->roster, &outsider));
@@ -129,6 +131,8 @@ int archive_write(struct arena *a, int fd, const struct manifest *m, const char 
     r = r ?: write_snapshot(&s, dir, ARCHIVE_ETCD, e);
     if (r == 0 && m->roster.settings.storage == STORAGE_RAFT)
         r = write_snapshot(&s, dir, ARCHIVE_VAULT, e);
+    if (r == 0 && m->has_logs)
+        r = write_snapshot(&s, dir, ARCHIVE_LOGS, e);
     return r ?: write_text(&s, SUMS, slice_str(s.sums), e) ?: write_bytes(fd, zeros, sizeof zeros, e);
 }
 
@@ -185,14 +189,15 @@ static int read_manifest(struct stream *s, struct manifest *ret, struct err *e)
         return r;
     r = json_parse_object(s->a, text, &obj, NULL);
     const int64_t version = r < 0 ? 0 : json_get_i64(obj, "version", 0);
-    if (version > FORMAT_VERSION)
+    if (version > FORMAT_VERSION_LOGS)
         return err_say(e, ERR_FORMAT, "this backup needs a newer release of stead");
-    if (version != FORMAT_VERSION)
+    if (version < FORMAT_VERSION)
         return err_say(e, ERR_DATA_DAMAGED, "the file is damaged in " MANIFEST);
     *ret = (struct manifest){.time_s = json_get_i64(obj, "time_s", 0),
                              .revision = json_get_i64(obj, "revision", 0),
                              .etcd_limits = json_get(obj, "etcd_limits"),
                              .lacks_revocations = json_get_bool(obj, "lacks_revocations", false),
+                             .has_logs = version == FORMAT_VERSION_LOGS,
                              .server = text_member(s->a, obj, "server")};
     if (ret->time_s <= 0 || ret->revision <= 0 || machine_check_name(ret->server, e) < 0)
         return err_say(e, ERR_DATA_DAMAGED, "the file is damaged in " MANIFEST);
@@ -232,6 +237,8 @@ int archive_read(struct arena *a, int fd, const char *name, const char *dir, str
     int r = read_manifest(&s, ret, e) ?: read_snapshot(&s, ARCHIVE_ETCD, name, dir, e);
     if (r == 0 && ret->roster.settings.storage == STORAGE_RAFT)
         r = read_snapshot(&s, ARCHIVE_VAULT, name, dir, e);
+    if (r == 0 && ret->has_logs)
+        r = read_snapshot(&s, ARCHIVE_LOGS, name, dir, e);
     const char *computed = s.sums;
     r = r ?: read_header(&s, SUMS, &size, e) ?: read_text(&s, SUMS, size, &stored, e);
     r = r ?: skip(&s, sizeof zeros, e);

@@ -9,7 +9,8 @@
 #include "fleet/core/roster.h"
 
 #define ARCHIVE_ETCD  "etcd.db"
-#define ARCHIVE_VAULT "vault.snap" /* only with STORAGE_RAFT */
+#define ARCHIVE_VAULT "vault.snap"  /* only with STORAGE_RAFT */
+#define ARCHIVE_LOGS  "logs.tar.gz" /* only with has_logs */
 
 struct manifest {
     int64_t time_s, revision;
@@ -19,6 +20,7 @@ struct manifest {
     /* Some of vault's revocations are not in the backup: they waited in vault's journal, because
      * etcd was full. */
     bool lacks_revocations;
+    bool has_logs;      /* The backup has a trusted fleet's copies of the logs. */
     const char *digest; /* Set by archive_read: in hexadecimal, and different for each backup. */
 };
 

@@ -23,6 +23,7 @@
 #include "fleet/pki/ca.h"
 #include "fleet/pki/rotate.h"
 #include "fleet/update/rollout_server.h"
+#include "fleet/trust/log_backup.h"
 #include "wire/pb/status_overhead.h"
 
 /* The free space needed below etcd's quota. A restore writes far less than this. */
@@ -82,8 +83,8 @@ static int give_tree(const char *path, const char *user, struct err *e)
     return 0;
 }
 
-static int fill(struct fleet *f, const struct restoring *from, const char *name,
-                const char *scratch, struct err *e)
+static int unpack(struct fleet *f, const struct restoring *from, const char *name,
+                  const char *scratch, struct err *e)
 {
     struct manifest m = {0};
     int r = file_make_dirs(AT_FDCWD, scratch, 0700);
@@ -95,8 +96,18 @@ static int fill(struct fleet *f, const struct restoring *from, const char *name,
         return r;
     if (strcmp(m.digest, from->manifest.digest) != 0)
         return err_say(e, ERR_CONFIG, "%s has changed meanwhile", from->path);
+    return 0;
+}
+
+static int fill(struct fleet *f, const struct restoring *from, const char *name,
+                const char *scratch, struct err *e)
+{
+    const int r = unpack(f, from, name, scratch, e);
+
+    if (r < 0)
+        return r;
     return strcmp(name, ARCHIVE_ETCD) == 0
-               ? snapshot_restore_etcd(f, scratch, revision_bump(m.revision), e)
+               ? snapshot_restore_etcd(f, scratch, revision_bump(from->manifest.revision), e)
                : snapshot_restore_vault(f, scratch, e);
 }
 
@@ -118,9 +129,24 @@ static int make_data_dir(struct fleet *f, const struct restoring *from, const ch
     return r;
 }
 
+static int restore_logs(struct fleet *f, const struct restoring *from, struct err *e)
+{
+    const char *scratch = STATE_DIR "/logs.part";
+
+    if (!from->manifest.has_logs)
+        return 0;
+    int r = file_remove_tree(AT_FDCWD, scratch, e) ?: unpack(f, from, ARCHIVE_LOGS, scratch, e);
+    r = r
+            ?: log_backup_restore(f, text_fmt(&f->a, "%s/" ARCHIVE_LOGS, scratch),
+                                  text_fmt(&f->a, "%s/data", scratch), e);
+    (void)file_remove_all(AT_FDCWD, scratch);
+    return r;
+}
+
 int restore_data(struct fleet *f, const void *ctx, struct err *e)
 {
-    const int r = make_data_dir(f, ctx, ARCHIVE_ETCD, f->etcd_dir, "stead-etcd", e);
+    const int r = restore_logs(f, ctx, e)
+                      ?: make_data_dir(f, ctx, ARCHIVE_ETCD, f->etcd_dir, "stead-etcd", e);
 
     if (r < 0 || f->roster.settings.storage != STORAGE_RAFT)
         return r;

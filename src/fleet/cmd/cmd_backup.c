@@ -15,11 +15,13 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/cluster/upkeep.h"
 #include "fleet/cmd/command.h"
+#include "fleet/core/level.h"
 #include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/vulcand.h"
 #include "fleet/pki/ca.h"
 #include "fleet/remote/backup.h"
+#include "fleet/trust/log_backup.h"
 #include "fleet/trust/trust.h"
 
 #define DEFAULT_DIR "/var/backups/stead"
@@ -196,6 +198,22 @@ static int save_snapshots(struct fleet *f, struct backup *b, struct err *e)
     return r ?: s->storage == STORAGE_RAFT ? snapshot_verify_vault(f, b->scratch, e) : 0;
 }
 
+/* A failure is only a warning, because a backup without the logs is better than none. */
+static void save_logs(struct fleet *f, struct backup *b)
+{
+    const struct settings *s = &f->roster.settings;
+    const char *path = text_fmt(&f->a, "%s/" ARCHIVE_LOGS, b->scratch);
+    struct err e = {0};
+
+    if (!s->trusted || s->level < LEVEL_AUDIT_LEDGER)
+        return;
+    b->manifest.has_logs = log_backup_save(f, path, SPARE_BYTES, &e) == 0;
+    if (!b->manifest.has_logs) {
+        fprintf(stderr, "Warning: the backup lacks the copies of the logs: %s\n", e.msg);
+        (void)unlink(path);
+    }
+}
+
 static int pack(struct fleet *f, struct backup *b, struct err *e)
 {
     const char *part = text_fmt(&f->a, "%s/backup.tar", b->scratch);
@@ -262,7 +280,10 @@ static int attempt(struct fleet *f, void *backup, struct err *e)
     if (!b->options->without_quorum)
         restore_copies(f, b);
     choose_name(f, b);
-    r = check_journal(f, b, e) ?: save_snapshots(f, b, e) ?: pack(f, b, e);
+    r = check_journal(f, b, e) ?: save_snapshots(f, b, e);
+    if (r == 0)
+        save_logs(f, b);
+    r = r ?: pack(f, b, e);
     (void)file_remove_all(AT_FDCWD, b->scratch);
     return r;
 }

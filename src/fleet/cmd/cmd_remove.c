@@ -4,6 +4,7 @@
 #include "fleet/cmd/remove.h"
 #include "fleet/machine/plan.h"
 #include "fleet/remote/session.h"
+#include "fleet/trust/log_copier.h"
 
 /* How long the check of a removal is retried. An election passes within this time, and a new vault
  * node becomes a voter. */
@@ -82,6 +83,9 @@ static int perform(struct fleet *f, const struct machine *m, struct err *e)
 {
     struct plan plan = {f};
 
+    /* A machine that is dead or not to be trusted is removed whatever becomes of its logs. */
+    if (log_copier_before_removal(f, m, e) < 0)
+        fprintf(stderr, "Warning: %s\n", e->msg);
     add_step(&plan, m);
     return plan_run(&plan, e);
 }

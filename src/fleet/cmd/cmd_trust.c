@@ -6,7 +6,8 @@
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
 
-#define SUBCOMMANDS "learn|admit|allow|collect|sign|check|apply|audit|machines|recovery-key"
+#define SUBCOMMANDS                                                                                \
+    "learn|admit|allow|collect|sign|check|apply|audit|acknowledge|machines|recovery-key"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -27,6 +28,7 @@ const struct command command_trust = {
     "  check         say whether this machine fits a policy, or why not\n"
     "  apply         give the fleet a signed policy\n"
     "  audit         verify the logs, and list what ran\n"
+    "  acknowledge   add an audit's problems to a policy, so that it passes again\n"
     "  machines      list the fleet's machines with their attestations\n"
     "  recovery-key  print the key of an encrypted disk\n",
     .n_arguments = 1,

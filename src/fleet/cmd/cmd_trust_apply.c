@@ -4,6 +4,7 @@
 #include "fleet/core/identity.h"
 #include "fleet/pki/ca.h"
 #include "fleet/status/report.h"
+#include "fleet/trust/ledger_update.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/trust/trust.h"
@@ -196,6 +197,16 @@ static int store(struct fleet *f, void *change, struct err *e)
     return r ?: registry_put_policy(f, &settings, c->next.text, e) ?: registry_refresh(f, NULL, e) ?: trust_mirror(f, e);
 }
 
+/* The old policy gets into the ledger too, in case no server has seen it yet. */
+static int store_and_record(struct fleet *f, struct change *c, struct err *e)
+{
+    ledger_update_or_warn(f);
+    const int r = fleet_retry(f, WAIT_S, store, c, e);
+    if (r == 0)
+        ledger_update_or_warn(f);
+    return r;
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
@@ -214,7 +225,7 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
                        "the policy was not applied, because %zu of %zu machines might get no more "
                        "certificates: mend that, or give --force",
                        refused, f->roster.n);
-    r = o->dry_run ? 0 : fleet_retry(f, WAIT_S, store, &c, e);
+    r = o->dry_run ? 0 : store_and_record(f, &c, e);
     if (r == 0)
         puts(o->dry_run
                  ? "The fleet would take this policy."

@@ -4,9 +4,9 @@
 #include "fleet/client/unit.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
-#include "fleet/trust/log_audit.h"
 #include "fleet/trust/log_copier.h"
 #include "fleet/trust/log_copy.h"
+#include "fleet/trust/log_review.h"
 
 struct options {
     char *keys, *since;
@@ -62,6 +62,12 @@ static void print_machine(struct arena *a, const struct json *report)
     printf("%s %s, copied at %s\n",
            json_get_bool(report, "member", false) ? "Machine" : "Former machine",
            cell(a, report, "name"), cell(a, report, "copied"));
+    if (json_get(report, "joined"))
+        printf("  In the ledger since %s%s%s\n", cell(a, report, "joined"),
+               json_get(report, "ended") ? ", until " : "", text_member(a, report, "ended"));
+    json_each (clearing, json_get(report, "clearings"))
+        printf("  Epoch %" PRId64 " from %s: the TPM was cleared\n",
+               json_get_i64(clearing, "epoch", 0), cell(a, clearing, "time"));
     json_each (boot, json_get(report, "boots"))
         printf("  Boot from %s: release %s, volume %.12s\n", cell(a, boot, "time"),
                cell(a, boot, "release"), cell(a, boot, "volume"));
@@ -71,32 +77,41 @@ static void print_machine(struct arena *a, const struct json *report)
     print_events(a, json_get(report, "events"));
     json_each (note, json_get(report, "notes"))
         printf("  %.*s\n", SLICE_ARG(note->text));
+    json_each (problem, json_get(report, "acknowledged"))
+        printf("  Acknowledged: %.*s\n", SLICE_ARG(problem->text));
     puts("");
 }
 
 /* Only one machine's events are in memory at a time. Returns the exit status. */
-static int print_fleet(struct fleet *f, const struct log_audit *audit, bool json)
+static int print_fleet(struct fleet *f, struct log_audit *audit, bool json)
 {
-    struct json *problems = json_arr(&f->a);
+    struct json *problems = json_clone(&f->a, audit->problems);
+    bool may_acknowledge = false;
 
     if (json)
         puts("{\"machines\":[");
     json_each (id, audit->ids) {
         cleanup_fleet struct fleet task;
         fleet_init(&task);
-        const struct json *report = log_audit_machine(&task, audit, text_copy(&f->a, id->key));
+        const struct json *report = log_review_machine(&task, audit, text_copy(&f->a, id->key));
         if (json)
             printf("%s%s\n", text_copy(&task.a, json_text(&task.a, report)), id->next ? "," : "");
         else
             print_machine(&task.a, report);
+        may_acknowledge |= json_get(report, "acknowledgeable")->n > 0;
         json_each (problem, json_get(report, "problems"))
             json_add(problems, json_fmt(&f->a, "%s: %.*s", cell(&task.a, report, "id"),
                                         SLICE_ARG(problem->text)));
     }
     if (json) {
-        printf("],\"passed\":%s}\n", problems->n ? "false" : "true");
+        printf("],\"ledger\":%" PRId64 ",\"ledger_hash\":\"%s\",\"problems\":%s,\"passed\":%s}\n",
+               audit->ledger.n, ledger_hash(&audit->ledger, audit->ledger.n),
+               text_copy(&f->a, json_text(&f->a, audit->problems)), problems->n ? "false" : "true");
         return problems->n > 0;
     }
+    if (may_acknowledge)
+        puts("Once you have looked into a problem that is over, 'stead trust acknowledge' ends the "
+             "failure.\n");
     puts(problems->n ? "The audit has failed:"
                      : "All logs are as their machines' TPMs signed them.");
     json_each (problem, problems)
@@ -122,8 +137,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
     const char *dir = args[0] ?: COPIES_DIR;
-    struct log_audit audit = {dir, o->keys ?: text_fmt(&f->a, "%s/keys", dir), fleet_now_s(),
-                              (int64_t)(o->max_age_ns / NS_PER_S)};
+    __attribute__((cleanup(log_audit_close))) struct log_audit audit = {
+        dir, o->keys ?: text_fmt(&f->a, "%s/keys", dir), fleet_now_s(),
+        (int64_t)(o->max_age_ns / NS_PER_S)};
 
     if (args[0] && (args[1] || o->refresh))
         return err_say(e, ERR_USAGE, "expected either one directory or --refresh");

@@ -80,6 +80,7 @@ extern const struct command command_restore;
 extern const struct command command_token;
 extern const struct command command_trust;
 extern const struct command command_trust_admit;
+extern const struct command command_trust_acknowledge;
 extern const struct command command_trust_allow;
 extern const struct command command_trust_apply;
 extern const struct command command_trust_audit;

@@ -16,7 +16,9 @@
 #define LEVEL_CANARIES      1 /* The agents store a secret and a name for the probes. */
 #define LEVEL_HOST_OWNERS   1 /* In a new cluster, a host name belongs to one namespace. */
 #define LEVEL_POLICY_FIELDS 1 /* A trust policy may have the fields that trust/trusted.c lists. */
-#define LEVEL_NEWEST        1
+#define LEVEL_AUDIT_LEDGER                                                                         \
+    1 /* A trusted fleet rotates rkt's logs, and its backups hold the copies. */
+#define LEVEL_NEWEST 1
 
 /* What decides whether a change concerns a fleet. */
 enum level_fact { LEVEL_HAS_SKYDNS = 1 << 0, LEVEL_HAS_VULCAND = 1 << 1 };

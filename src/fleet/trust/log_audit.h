@@ -1,11 +1,12 @@
 /*
- * log_audit: verifies the copies of a machine's logs, and says what they show. It reads only files
- * (docs/reference/trust.md).
+ * log_audit: opens a directory of copies for an audit, and finds out which of its ledger a TPM has
+ * signed. It reads only files (docs/reference/trust.md).
  */
 #ifndef FLEET_LOG_AUDIT_H
 #define FLEET_LOG_AUDIT_H
 
 #include "fleet/fleet.h"
+#include "fleet/trust/ledger.h"
 #include "tpm/policy.h"
 
 struct log_audit {
@@ -14,18 +15,28 @@ struct log_audit {
     /* Earlier events and boots are verified, but not shown or checked against the policy. */
     uint64_t since_ns;
     /* log_audit_open sets the rest. */
+    struct ledger whole; /* The ledger as the directory has it. */
+    /* The part of it that a server's TPM has signed. Only this part can excuse anything. */
+    struct ledger ledger;
+    /* The object in members.json. It decides only for the copies of release 0.4, without a ledger.
+     */
     struct json *members;
-    /* An object whose keys are the ids of all machines with a membership, a key or a copy. */
+    /* An object whose keys are the IDs of all logs with a membership, a key or a copy. */
     struct json *ids;
-    struct tpm_policy *policies; /* The fleet's trust policies, with the newest last. */
+    /* The releases and acknowledgements of the fleet's policies, with the newest last. */
+    struct tpm_policy *policies;
     size_t n_policies;
+    struct json *problems; /* An array of the problems that concern no single machine. */
 };
 
 /* Reads what all machines share into f's arena. Returns 0, ERR_NOT_FOUND if the directory is not
  * one of copies, or the failure of a file or of a policy's signature. */
 int log_audit_open(struct fleet *f, struct log_audit *audit, struct err *e);
-/* Returns a machine's report in the arena of f, which may be another task. Any failure is among
- * its `problems`. */
-struct json *log_audit_machine(struct fleet *f, const struct log_audit *audit, const char *id);
+/* Releases an audit, whether or not it was opened. */
+void log_audit_close(struct log_audit *audit);
+/* Whether the ledger has the entry that a checkpoint's request names, if it names one. */
+bool log_audit_has_entry(struct log_audit *audit, const struct json *request);
+/* Whether the logs with this ID should still be growing. */
+bool log_audit_is_member(const struct log_audit *audit, const char *id);
 
 #endif

@@ -5,24 +5,29 @@
 #include <sys/statvfs.h>
 
 #include "base/clock.h"
-#include "fleet/client/api.h"
 #include "fleet/core/verdict.h"
-#include "fleet/pki/cert.h"
+#include "fleet/trust/ledger_store.h"
+#include "fleet/trust/ledger_update.h"
 #include "fleet/trust/log_copy.h"
-#include "fleet/trust/log_source.h"
-#include "fleet/trust/trust.h"
+#include "fleet/trust/log_peer.h"
+#include "fleet/trust/log_turn.h"
 
 #define PROBLEM_FILE RUN_DIR "/log-copier.json"
 /* The limit on parallel copies. With TPMs that need 3 s, 1,000 machines take a third of a challenge
  * period. */
 #define THREADS_MAX 32
-/* The time for copying one machine's logs. A longer log is continued in the next run. */
-#define TURN_S 60
-/* A copy that is this many periods old is reported as lagging. A reboot takes less. */
-#define LAG_PERIODS 3
+/* The time for copying one machine's logs, and for fetching from other servers. The next run goes
+ * on with what is left. */
+#define TURN_MS 60000
+/* The same before a removal, and the wait for the lock then. A machine that leaves waits for the
+ * response meanwhile. */
+#define REMOVAL_MS 3000
 /* After this time without a finished run, copying counts as stalled. No run takes so long, unless
  * most machines hang. */
 #define STALLED_S 1800
+/* For so long after its join, a server waits for the copies of a server that does not respond.
+ * After that it takes what the machines themselves still have. */
+#define PEER_WAIT_S 900
 
 /* For each kind of log, the fraction of the file system that all copies share, and the limit on one
  * copy. An audit reads rkt's log into memory, and vault itself keeps half as much as its limit
@@ -32,322 +37,314 @@ static const struct {
 } limits[LOG_KINDS] = {{10, UINT64_C(128) << 20}, {20, UINT64_C(1) << 30}};
 
 struct run {
-    const struct fleet *fleet;
-    bool all;
-    int64_t period_s;
-    uint64_t share[LOG_KINDS]; /* Bytes for each machine. */
+    struct fleet *f;
+    const char *only; /* The name of the one machine to copy, or NULL. */
+    struct log_terms terms;
+    struct ledger ledger;
+    struct json *checkpoints; /* What ledger_get_checkpoints gives, or NULL without etcd. */
+    struct log_peers peers;
+    struct log_turn *turns;
+    size_t n_turns;
     atomic_size_t next, failing;
-    /* A failure to write a machine's record, which an audit cannot learn from the records. */
-    atomic_int record_error;
     /* The first failure. Only the thread that first raises `failing` writes it. */
     struct err problem;
 };
 
-/* The state of copying one machine's logs in a run. */
-struct turn {
-    struct fleet *f;
-    const struct run *run;
-    const struct machine *m;
-    const char *id, *dir;
-    uint64_t end_ns;
-    struct json *record;
-};
-
-/* A machine that joins again or gets another TPM begins a new copy. */
-static const char *id_of(struct arena *a, const struct machine *m)
+static void note_failure(struct run *run, const char *id, const struct err *why)
 {
-    return text_fmt(a, "%s.%.12s", m->name,
-                    text_sha256(a, text_fmt(a, "%s %s", m->key, m->tpm.ek ?: "")));
+    if (atomic_fetch_add(&run->failing, 1) == 0)
+        err_say(&run->problem, ERR_UNHEALTHY, "the logs of %.*s: %s", (int)strcspn(id, "."), id,
+                why->msg);
 }
 
-static int write_text(struct fleet *f, const char *path, struct slice text, struct err *e)
+/* Copying needs no quorum, so after a failure it goes on with this server's copy of the ledger. */
+static int update_ledger(struct run *run, struct err *e)
 {
-    return fleet_write_file(f, path, text_copy(&f->a, text), 0600, NULL, e);
-}
+    struct ledger *l = &run->ledger;
 
-/* A challenge shows that the key lies in the TPM that the fleet has attested for this machine. */
-static int get_key(const struct turn *t, EVP_PKEY **ret, struct err *e)
-{
-    struct fleet *f = t->f;
-    const char *path = text_fmt(&f->a, COPIES_DIR "/keys/%s.pem", t->id), *pem = "";
-    struct json *proof = NULL;
-    struct claim proven;
-    int r = fleet_read_file(f, path, &pem, e);
-
-    if (r == 0 && pkey_read_public_pem(slice_str(pem), ret) < 0)
-        return err_say(e, ERR_MALFORMED, "%s is damaged", path);
-    if (r != -ENOENT)
-        return r;
-    r = trust_fetch_proof(f, t->m, QUOTE_ROUTE, &proof, e);
-    r = r ?: trust_verify(f, proof, &(struct purpose){t->m->key, SUBJECT_PERIODIC}, &proven, e);
-    if (r == 0 && strcmp(proven.ek_text, t->m->tpm.ek) != 0)
-        return err_say(e, ERR_PERMISSION_DENIED, "its TPM is not the attested one");
-    r = r ?: tpm_public_to_key(proven.ak, TPM_KEY_AK, ret, e);
-    return r ?: write_text(f, path, slice_str(cert_key_pem(f, *ret, PKEY_SPKI)), e);
-}
-
-/* Decides whether a copy may grow, by the free disk space, its share and the time. No other
- * function does. */
-static int check_limits(const struct turn *t, const struct log_copy *c, struct err *e)
-{
-    struct statvfs fs;
-
-    if (statvfs(t->dir, &fs) < 0)
-        return err_set(e, -errno, "look at %s", t->dir);
-    if (fs.f_bavail * fs.f_frsize < 2 * SPACE_MIN)
-        return err_say(e, -ENOSPC, "the disk of " COPIES_DIR " has less than %" PRIu64 " MB free",
-                       2 * SPACE_MIN / 1000000);
-    if (c->bytes >= t->run->share[c->kind])
-        return err_say(e, ERR_LIMIT, "its copy has filled its share of %" PRIu64 " kB",
-                       t->run->share[c->kind] / 1000);
-    if (clock_mono_ns(&clock_system) > t->end_ns)
-        return err_say(e, ERR_DEADLINE, "its copy is still catching up");
-    return 0;
-}
-
-/* Copies the next part of a log. `pending` holds the beginning of a line that is longer than a
- * part. */
-static int copy_part(const struct turn *t, struct log_copy *c,
-                     const struct runlog_expected *expected, uint64_t to, struct buf *pending,
-                     struct err *e)
-{
-    cleanup_fleet struct fleet f;
-    struct json *response = NULL;
-
-    fleet_init(&f);
-    struct json *body = text_object(&f.a, "log", log_kind_names[c->kind], NULL);
-    json_set_cstr(body, "from", json_i64(&f.a, (int64_t)c->next));
-    json_set_cstr(body, "to", json_i64(&f.a, (int64_t)to));
-    json_set_cstr(body, "skip", json_i64(&f.a, (int64_t)pending->n));
-    int r = api_call_large(&f, t->m, LOG_PART_ROUTE, body, API_TIMEOUT_MS, &response, e);
-    if (r < 0)
-        return r;
-    const struct slice data = text_member_base64(&f.a, response, "data");
-    if (!data.n || data.n > LOG_PART_BYTES || buf_append_slice(pending, data) < 0)
-        return err_say(e, ERR_NOT_TRUSTED, "it has sent no line at %" PRIu64, c->next);
-    const uint8_t *end = memrchr(pending->p, '\n', pending->n);
-    if (!end)
-        return 0;
-    r = log_copy_append(c, slice_of(pending->p, (size_t)(end + 1 - pending->p)), expected->key, e);
-    buf_clear(pending);
+    ledger_deinit(l);
+    ledger_init(l, &run->f->a);
+    const int r = ledger_update(run->f, l, e);
+    run->terms.ledger_seq = l->n;
+    run->terms.ledger_hash = ledger_hash(l, l->n);
     return r;
 }
 
-static int copy_log(const struct turn *t, struct log_copy *c,
-                    const struct runlog_expected *expected, struct err *e)
-{
-    const bool of_vault = c->kind == LOG_OF_VAULT;
-    const uint64_t to = of_vault ? expected->checkpoint->vault.seq + 1 : expected->checkpoint->size;
-    cleanup_buf struct buf pending = {.max = LOG_PART_BYTES + (of_vault ? CHAIN_LINE_MAX : 0)};
-    int r = log_copy_resume(c, e);
+/* --- the copies of other servers --- */
 
-    const bool has_this_log = !of_vault || t->m->role == ROLE_SERVER;
-    while (r == 0 && has_this_log && c->next < to)
-        r = check_limits(t, c, e) ?: copy_part(t, c, expected, to, &pending, e);
-    r = r ?: log_copy_check_end(c, *expected, e);
-    return r < 0 ? err_wrap(e, r, "%s's log%s", log_kind_names[c->kind],
-                            r == ERR_NOT_TRUSTED ? " does not continue its copy" : "")
-                 : 0;
+static bool may_wait_for_peers(const struct run *run)
+{
+    const struct machine *self = roster_find_key(&run->f->roster, run->f->self.key);
+
+    return run->peers.silent->n && self && llabs(fleet_now_s() - self->tpm.since_s) < PEER_WAIT_S;
 }
 
-/* The TPM signs where each copy begins, so an auditor can tell pruning from a removal. */
-static int copy_logs(const struct turn *t, struct err *e)
+/* Fetches a log's copy if this server has none, if it has less than the ledger names, or if the
+ * machine has rotated away what follows it. Returns whether the machine itself may be asked. */
+static bool catch_up(struct run *run, const struct ledger_log *log)
 {
-    struct arena *a = &t->f->a;
-    struct json *request = text_object(a, "machine", t->id, "ek", t->m->tpm.ek, "random",
-                                       fleet_random_hex(t->f, SHA256_BYTES), NULL);
-    struct json *response = NULL, *pruned = roster_part(a, t->record, "starts");
-    struct log_copy copies[LOG_KINDS];
-    uint64_t starts[LOG_KINDS];
-    cleanup_pkey EVP_PKEY *key = NULL;
-    int r = get_key(t, &key, e);
+    cleanup_fleet struct fleet task;
+    const struct fleet *f = run->f;
+    struct json *record = NULL;
+    struct err e = {0};
 
-    json_set_cstr(request, "time_s", json_i64(a, fleet_now_s()));
-    for (enum log_kind k = 0; r == 0 && k < LOG_KINDS; k++) {
-        starts[k] = (uint64_t)json_get_i64(pruned, log_kind_names[k], 0);
-        r = log_copy_list(a, t->dir, k, &copies[k], e)
-                ?: log_copy_choose_start(&copies[k], t->run->share[k] / 4 * 3, fleet_now_s(),
-                                         &starts[k], e);
-        json_set_cstr(request, log_kind_names[k], json_i64(a, (int64_t)starts[k]));
-        json_set_cstr(pruned, log_kind_names[k], json_i64(a, (int64_t)starts[k]));
-    }
-    const char *nonce = log_request_nonce(a, request);
-    r = r
-            ?: api_call(t->f, t->m, LOG_CHECKPOINT_ROUTE,
-                        text_object(a, "nonce", nonce, "ek", t->m->tpm.ek, NULL), TURN_S * 1000,
-                        &response, e);
-    const struct runlog_checkpoint checkpoint = log_checkpoint_read(a, response);
-    const struct runlog_expected expected = {key, .nonce = slice_str(nonce),
-                                             .checkpoint = &checkpoint};
-    const bool unlogged = json_get_bool(response, "unlogged", false);
-    json_set_cstr(t->record, "unlogged", json_bool(a, unlogged));
-    if (unlogged)
-        json_set_cstr(t->record, "unlogged_ns", json_i64(a, (int64_t)clock_wall_ns(&clock_system)));
-    for (enum log_kind k = 0; r == 0 && k < LOG_KINDS; k++)
-        r = copy_log(t, &copies[k], &expected, e);
+    fleet_init(&task);
+    if (log_read_record(&task, COPIES_DIR, log->id, &record, &e) < 0)
+        return true;
+    const struct log_extent own = log_record_extent(record);
+    const bool may_exist = !run->checkpoints || json_get(run->checkpoints, log->id);
+    const bool is_behind = log->ended_seq ? log_extent_is_longer(&log->extent, &own)
+                                          : may_exist && (!json_get(record, "request") ||
+                                                          json_get_bool(record, "behind", false));
+    /* Until the ledger has the key, a peer's copy could not be verified. It is then very young. */
+    if (!is_behind || !*log->key)
+        return true;
+    int r = log_peer_fetch(&run->peers, &f->roster, f->self.key, log, &own, &e);
+    if (r == 0 && may_wait_for_peers(run))
+        r = err_say(&e, ERR_UNAVAILABLE, "it waits for the copy that the server %.*s may have",
+                    SLICE_ARG(run->peers.silent->first->key));
     if (r < 0)
-        return r;
-    json_set_cstr(t->record, "request", request);
-    json_set_cstr(t->record, "checkpoint", log_checkpoint_json(a, &checkpoint));
-    return 0;
+        note_failure(run, log->id, &e);
+    return r >= 0 || (r != ERR_DEADLINE && !may_wait_for_peers(run));
 }
 
-/* The machine's record is written before its copies are pruned, so that no crash makes pruning look
- * like tampering. A copy that is full has to be pruned before the TPM has signed its new start. */
-static int end_turn(const struct turn *t, const char *path, int result, const char *why,
-                    struct err *e)
-{
-    struct arena *a = &t->f->a;
+/* --- space --- */
 
-    json_set_cstr(t->record, "failure", json_cstr(a, why));
-    if (result == 0 || result == ERR_NOT_TRUSTED)
-        json_set_cstr(t->record, "refusal", json_cstr(a, why));
-    int r = write_text(t->f, path, json_text(a, t->record), e);
-    const bool may_prune = result == 0 || result == ERR_LIMIT;
-    if (!may_prune)
-        return r;
-    for (enum log_kind k = 0; r == 0 && k < LOG_KINDS; k++) {
-        const int64_t start = json_get_i64(json_get(t->record, "starts"), log_kind_names[k], 0);
+/* Prunes a former machine's copies to where the ledger says that they begin, and adds up what is
+ * left. If that is more than `room`, it proposes later beginnings to the ledger. */
+static int limit_former_copy(const struct run *run, const char *id, const uint64_t room[LOG_KINDS],
+                             bool may_prune, uint64_t used[LOG_KINDS], struct err *e)
+{
+    const struct ledger_log *log = ledger_find(&run->ledger, id);
+    cleanup_fleet struct fleet f;
+    struct json *record = NULL;
+
+    fleet_init(&f);
+    const char *dir = log_copy_dir(&f.a, COPIES_DIR, id);
+    const bool has_ended = log && log->ended_seq;
+    int r = has_ended ? log_read_record(&f, COPIES_DIR, id, &record, e) : 0;
+    struct log_extent extent = log_record_extent(record);
+    const struct log_extent before = extent;
+    for (enum copy_kind k = 0; r == 0 && k < LOG_KINDS; k++) {
         struct log_copy c;
-        r = log_copy_list(a, t->dir, k, &c, e) ?: log_copy_prune(&c, (uint64_t)start, e);
+        r = log_copy_list(&f.a, dir, k, &c, e);
+        if (r == 0 && has_ended && may_prune) {
+            extent.start[k] = MAX(extent.start[k], log->extent.start[k]);
+            r = log_copy_prune(&c, log->extent.start[k], e);
+        }
+        if (r == 0 && has_ended && c.bytes > room[k])
+            r = log_copy_choose_start(&c, room[k], fleet_now_s(), &extent.start[k], e);
+        if (c.n)
+            extent.start[k] = MAX(extent.start[k], has_ended ? c.segments[0].start : 0);
+        used[k] += c.bytes;
     }
-    return r;
-}
-
-/* Copies one machine's logs if they are due. It returns only failures that an operator should
- * see. */
-static int take_turn(struct run *run, const struct machine *m, struct err *e)
-{
-    cleanup_fleet struct fleet f;
-    struct err why = {0};
-
-    fleet_init(&f);
-    const char *id = id_of(&f.a, m), *dir = text_fmt(&f.a, COPIES_DIR "/machines/%s", id);
-    const char *path = text_fmt(&f.a, "%s/record.json", dir);
-    struct turn t = {&f, run, m, id, dir, clock_mono_ns(&clock_system) + TURN_S * NS_PER_S};
-    int r = fleet_make_dir(dir, 0700, e) ?: log_read_object(&f, path, &t.record, e);
-    const int64_t copied_s = json_get_i64(json_get(t.record, "request"), "time_s", 0);
-    const int64_t age_s = llabs(fleet_now_s() - (copied_s ?: m->tpm.since_s));
-    const bool is_fresh = copied_s && age_s < run->period_s;
-    const bool has_failed = json_get_str(t.record, "failure").n > 0;
-    const bool was_unlogged = json_get_bool(t.record, "unlogged", false);
-    const bool is_due = run->all || !is_fresh || has_failed || was_unlogged;
-    if (r < 0 || !is_due)
+    if (r < 0 || !json_get(record, "request") || memcmp(&before, &extent, sizeof extent) == 0)
         return r;
-    const int result = copy_logs(&t, &why);
-    r = end_turn(&t, path, result, result < 0 ? why.msg : "", e);
-    if (r < 0)
-        run->record_error = r;
-    if (r == 0 && result == 0 && json_get_bool(t.record, "unlogged", false))
-        return err_say(
-            e, ERR_CONFIG,
-            "vault is not writing its audit log: its device stead-fleet is disabled or fails");
-    if (r < 0 || result == 0)
-        return r;
-    const char *refusal = text_member(&f.a, t.record, "refusal");
-    if (*refusal)
-        return err_say(e, result, "%s", refusal);
-    if (age_s > LAG_PERIODS * run->period_s)
-        return err_say(e, result, "%s", why.msg);
-    return 0;
+    log_record_set_starts(&f.a, record, &extent);
+    return log_write_text(&f, text_fmt(&f.a, "%s/record.json", dir), json_text(&f.a, record), e);
 }
 
-static void *take_turns(void *ctx)
+/* Whether this server's own TPM has signed all of the ledger. */
+static bool is_ledger_signed(struct run *run, const char *own_id)
 {
-    struct run *run = ctx;
+    struct json *record = NULL;
 
-    for (size_t i; (i = atomic_fetch_add(&run->next, 1)) < run->fleet->roster.n;) {
-        const struct machine *m = &run->fleet->roster.machines[i];
-        struct err e = {0};
-        const int r = m->tpm.ek && !m->removing ? take_turn(run, m, &e) : 0;
-        if (r < 0 && atomic_fetch_add(&run->failing, 1) == 0)
-            err_say(&run->problem, r, "the logs of %s: %s", m->name, e.msg);
-    }
-    return NULL;
+    return log_read_record(run->f, COPIES_DIR, own_id, &record, &(struct err){0}) == 0 &&
+           json_get_i64(json_get(record, "request"), "ledger", 0) == run->ledger.n;
 }
 
-/* Old policies are kept, because they name the releases of old anchors. */
-static int keep_policy(struct fleet *f, struct err *e)
+/* The copies of former machines may take half of the space together, and the members share the
+ * rest. */
+static int divide_space(struct run *run, const struct json *members, bool may_prune, struct err *e)
 {
-    const struct settings_trust *trust = &f->roster.settings.trust;
-    const char *text = "";
-    const int r = fleet_read_file(f, TPM_POLICY_FILE, &text, e);
-
-    /* A policy file that does not match the settings yet is skipped. The agent updates it within a
-     * round. */
-    if (r < 0 || !trust->serial || strcmp(text_sha256(&f->a, text), trust->digest) != 0)
-        return r;
-    const char *key = text_fmt(&f->a, "%.12s", text_sha256(&f->a, trust->key));
-    return write_text(f, text_fmt(&f->a, COPIES_DIR "/keys/policy.%s.pub", key),
-                      slice_str(trust->key), e)
-               ?: write_text(f,
-                             text_fmt(&f->a, COPIES_DIR "/policies/%012" PRId64 ".%s.json",
-                                      trust->serial, key),
-                             slice_str(text), e);
-}
-
-/* The copies of former machines are never pruned, and leave less for the members. */
-static int divide_space(struct fleet *f, const struct json *members, struct run *run, struct err *e)
-{
+    struct fleet *f = run->f;
     const size_t counts[LOG_KINDS] = {f->roster.n, roster_count_servers(&f->roster)};
+    uint64_t total[LOG_KINDS], room[LOG_KINDS], used[LOG_KINDS] = {0};
+    size_t former[LOG_KINDS] = {0};
     struct json *ids = NULL;
     struct statvfs fs;
 
     if (statvfs(COPIES_DIR, &fs) < 0)
         return err_set(e, -errno, "look at " COPIES_DIR);
-    int r = log_list_dir(&f->a, COPIES_DIR "/machines", &ids, e);
-    for (enum log_kind k = 0; k < LOG_KINDS; k++) {
-        uint64_t left = fs.f_blocks * fs.f_frsize / limits[k].divisor;
-        json_each (id, ids) {
-            struct log_copy c = {0};
-            if (r == 0 && !json_get_slice(members, id->text))
-                r = log_copy_list(&f->a,
-                                  text_fmt(&f->a, COPIES_DIR "/machines/%.*s", SLICE_ARG(id->text)),
-                                  k, &c, e);
-            left -= MIN(left, c.bytes);
-        }
-        run->share[k] = MIN(left / (counts[k] ?: 1), limits[k].max);
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++) {
+        for (const struct ledger_log *log = run->ledger.first; log; log = log->next)
+            former[k] += log->extent.end[k] > 0;
+        total[k] = fs.f_blocks * fs.f_frsize / limits[k].divisor;
+        room[k] = total[k] / 2 / (former[k] ?: 1);
+    }
+    const int r = log_list_dir(&f->a, COPIES_DIR "/machines", &ids, e);
+    json_each (item, ids) {
+        const char *id = text_copy(&f->a, item->text);
+        struct err why = {0};
+        if (!json_get(members, id) && limit_former_copy(run, id, room, may_prune, used, &why) < 0)
+            note_failure(run, id, &why);
+    }
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++) {
+        const uint64_t left = total[k] - MIN(total[k], used[k]);
+        run->terms.share[k] = MIN(left / (counts[k] ?: 1), limits[k].max);
     }
     return r;
 }
 
-static int prepare(struct fleet *f, struct run *run, struct err *e)
-{
-    struct json *members = json_obj(&f->a);
+/* --- a run --- */
 
-    roster_each (m, &f->roster)
-        if (!m->removing)
-            json_set_cstr(members, id_of(&f->a, m), json_cstr(&f->a, role_names[m->role]));
-    int r = fleet_make_dir(COPIES_DIR "/keys", 0700, e)
-                ?: fleet_make_dir(COPIES_DIR "/policies", 0700, e);
-    r = r ?: write_text(f, COPIES_DIR "/members.json", json_text(&f->a, members), e);
-    r = r ?: keep_policy(f, e);
-    return r ?: divide_space(f, members, run, e);
+/* Decides whose logs are copied, after fetching what other servers have of them. */
+static int prepare(struct run *run, struct err *e)
+{
+    struct fleet *f = run->f;
+    struct json *members = json_obj(&f->a);
+    bool may_prune = false;
+
+    run->peers = (struct log_peers){
+        &f->a, clock_mono_ns(&clock_system) + run->terms.turn_ms * NS_PER_MS, json_obj(&f->a)};
+    run->turns = arena_alloc(&f->a, (f->roster.n + 1) * sizeof *run->turns);
+    assert(run->turns);
+    roster_each (m, &f->roster) {
+        if (m->removing)
+            continue;
+        const char *id = ledger_id(&run->ledger, &f->a, m->name, m->key, m->tpm.ek);
+        const struct ledger_log *log = ledger_find(&run->ledger, id);
+        const bool is_self = strcmp(m->key, f->self.key) == 0;
+        json_set_cstr(members, id, json_cstr(&f->a, role_names[m->role]));
+        may_prune |= is_self && is_ledger_signed(run, id);
+        const bool may_ask = m->tpm.ek && (!log || catch_up(run, log));
+        if (may_ask && (!run->only || strcmp(m->name, run->only) == 0))
+            run->turns[run->n_turns++] =
+                (struct log_turn){m, id, log_extent_read(json_get(run->checkpoints, id)), is_self};
+    }
+    for (const struct ledger_log *log = run->ledger.first; log; log = log->next)
+        if (log->ended_seq)
+            (void)catch_up(run, log);
+    return log_write_text(f, COPIES_DIR "/members.json", json_text(&f->a, members), e)
+               ?: divide_space(run, members, may_prune, e);
+}
+
+static void take_turn(struct run *run, struct log_turn *turn)
+{
+    struct err e = {0};
+
+    if (log_turn_take(&run->terms, turn, &e) < 0)
+        note_failure(run, turn->id, &e);
+}
+
+/* This server's own turn is left for the end, when the ledger has all that the run has found. */
+static void *take_turns(void *ctx)
+{
+    struct run *run = ctx;
+
+    for (size_t i; (i = atomic_fetch_add(&run->next, 1)) < run->n_turns;)
+        if (!run->turns[i].signs_ledger)
+            take_turn(run, &run->turns[i]);
+    return NULL;
+}
+
+static void take_turns_in_threads(struct run *run)
+{
+    pthread_t threads[THREADS_MAX];
+    size_t started = 0;
+
+    while (started + 1 < MIN(run->n_turns, (size_t)THREADS_MAX) &&
+           pthread_create(&threads[started], NULL, take_turns, run) == 0)
+        started++;
+    take_turns(run);
+    while (started)
+        pthread_join(threads[--started], NULL);
+}
+
+/* Tells the other servers of logs that have grown. Two servers may write at once, and the shorter
+ * checkpoint may stay, which only asks less of the next copy. */
+static int store_checkpoints(struct run *run, struct err *e)
+{
+    int r = 0;
+
+    for (const struct log_turn *t = run->turns; r == 0 && t < run->turns + run->n_turns; t++) {
+        const struct ledger_log *log = ledger_find(&run->ledger, t->id);
+        if (log && !log->ended_seq && log_extent_is_longer(&t->extent, &t->known))
+            r = ledger_put_checkpoint(run->f, t->id, &t->extent, e);
+    }
+    return r;
+}
+
+/* Copies the logs. A failure of the ledger goes into `ledger_failure`, and stops nothing. */
+static int copy_all(struct run *run, struct err *ledger_failure, struct err *e)
+{
+    int shared = update_ledger(run, ledger_failure);
+
+    shared = shared ?: ledger_get_checkpoints(run->f, &run->checkpoints, ledger_failure);
+    int r = fleet_make_dir(COPIES_DIR "/keys", 0700, e) ?: prepare(run, e);
+    if (r < 0)
+        return r;
+    take_turns_in_threads(run);
+    shared = shared ?: update_ledger(run, ledger_failure);
+    for (struct log_turn *t = run->turns; t < run->turns + run->n_turns; t++) {
+        if (t->signs_ledger)
+            take_turn(run, t);
+        if (t->lacks_record)
+            r = err_say(e, -EIO, "cannot write to " COPIES_DIR ": %s", run->problem.msg);
+    }
+    shared = shared ?: store_checkpoints(run, ledger_failure);
+    /* An etcd without a quorum has a warning of its own. */
+    if (shared == 0 || fleet_is_transient(shared))
+        *ledger_failure = (struct err){0};
+    return r;
+}
+
+static void run_init(struct run *run, struct fleet *f, unsigned turn_ms)
+{
+    const int64_t period_s = (int64_t)verdict_times(&f->a, &f->roster.settings).period_ms / 1000;
+
+    *run = (struct run){f, .terms = {.period_s = period_s, .turn_ms = turn_ms}};
+    ledger_init(&run->ledger, &f->a);
 }
 
 int log_copier_run(struct fleet *f, bool all, struct err *e)
 {
-    struct run run = {f, all, (int64_t)verdict_times(&f->a, &f->roster.settings).period_ms / 1000};
     cleanup_shared_lock int lock = fleet_lock_shared("log-copier", STALLED_S * 1000, e);
-    pthread_t threads[THREADS_MAX];
-    size_t started = 0;
-    int r = lock < 0 ? lock : prepare(f, &run, e);
+    struct err ledger_failure = {0};
+    struct run run;
 
-    while (r == 0 && started + 1 < MIN(f->roster.n, (size_t)THREADS_MAX) &&
-           pthread_create(&threads[started], NULL, take_turns, &run) == 0)
-        started++;
-    if (r == 0)
-        take_turns(&run);
-    while (started)
-        pthread_join(threads[--started], NULL);
+    run_init(&run, f, TURN_MS);
+    run.terms.all = all;
+    const int r = lock < 0 ? lock : copy_all(&run, &ledger_failure, e);
+    ledger_deinit(&run.ledger);
     const char *problem = r < 0 ? text_fmt(&f->a, "the logs: %s", e->msg) : run.problem.msg;
     if (run.failing > 1)
         problem = text_fmt(&f->a, "%s (and %zu more)", problem, run.failing - 1);
-    if (run.record_error)
-        r = err_set(e, run.record_error, "write to " COPIES_DIR);
+    if (r == 0 && *ledger_failure.msg)
+        problem = text_fmt(&f->a, "the audit's ledger: %s", ledger_failure.msg);
     struct json *state = text_object(&f->a, "problem", problem, NULL);
     json_set_cstr(state, "uptime_s", json_i64(&f->a, fleet_uptime_s()));
-    return write_text(f, PROBLEM_FILE, json_text(&f->a, state), r < 0 ? NULL : e) ?: r;
+    return log_write_text(f, PROBLEM_FILE, json_text(&f->a, state), r < 0 ? NULL : e) ?: r;
+}
+
+static void copy_last_lines(const char *name)
+{
+    cleanup_shared_lock int lock = fleet_lock_shared("log-copier", REMOVAL_MS, &(struct err){0});
+    cleanup_fleet struct fleet task;
+    struct err e = {0};
+    struct run run;
+
+    fleet_init(&task);
+    if (fleet_load_member(&task, ROLE_SERVER, &e) < 0)
+        return;
+    run_init(&run, &task, REMOVAL_MS);
+    run.only = name;
+    run.terms.all = true;
+    /* A failure is ignored, because the audit shows the time up to which the logs were copied. */
+    (void)(lock < 0 ? update_ledger(&run, &e) : copy_all(&run, &e, &e));
+    ledger_deinit(&run.ledger);
+}
+
+int log_copier_before_removal(struct fleet *f, const struct machine *m, struct err *e)
+{
+    if (!f->roster.settings.trusted || m->removing)
+        return 0;
+    copy_last_lines(m->name);
+    if (m->role == ROLE_SERVER && log_peer_is_fetching(f))
+        return err_say(e, ERR_UNAVAILABLE,
+                       "%s is still fetching the copies of the logs from the other servers",
+                       f->self.name);
+    return 0;
 }
 
 static atomic_bool running;

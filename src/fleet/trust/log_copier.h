@@ -13,6 +13,10 @@
 /* Copies the logs that are due, or all of them. A machine's failure goes into its record. Returns
  * 0, or a failure of this server's files. */
 int log_copier_run(struct fleet *f, bool all, struct err *e);
+/* Takes the last lines of a machine that is about to be removed, within a few seconds and as far as
+ * it can. Returns 0, or ERR_UNAVAILABLE if that is a server whose copies this one may still need.
+ */
+int log_copier_before_removal(struct fleet *f, const struct machine *m, struct err *e);
 /* Starts log_copier_run in the background if it is due. Only the thread of the rounds may call it.
  * Returns 0 or a negated errno. */
 int log_copier_step(struct fleet *f, struct err *e);

@@ -1,18 +1,16 @@
 #include "fleet/trust/log_copy.h"
 
 #include <dirent.h>
+#include <sys/statvfs.h>
 
 #include "base/clock.h"
 #include "base/file.h"
 
-#define SEGMENT_MAX (2 * LOG_PART_BYTES + (size_t)CHAIN_LINE_MAX)
 /* The limit on the log's tail from its last entry on. rkt continues no log with a longer tail. */
 #define TAIL_MAX ((size_t)2 * RUNLOG_LINE_MAX)
 /* The limit on the verifier's notes. In the worst case, each byte of a part is a line that gets a
  * note. */
 #define NOTES_MAX (128 * LOG_PART_BYTES)
-
-const char *const log_kind_names[] = {"rkt", "vault"};
 
 int log_list_dir(struct arena *a, const char *dir, struct json **ret, struct err *e)
 {
@@ -43,6 +41,66 @@ int log_read_object(struct fleet *f, const char *path, struct json **ret, struct
     return 0;
 }
 
+int log_write_text(struct fleet *f, const char *path, struct slice text, struct err *e)
+{
+    return fleet_write_file(f, path, text_copy(&f->a, text), 0600, NULL, e);
+}
+
+int log_check_disk(const char *dir, struct err *e)
+{
+    struct statvfs fs;
+
+    if (statvfs(dir, &fs) < 0)
+        return err_set(e, -errno, "look at %s", dir);
+    if (fs.f_bavail * fs.f_frsize < 2 * SPACE_MIN)
+        return err_say(e, -ENOSPC, "the disk of " COPIES_DIR " has less than %" PRIu64 " MB free",
+                       2 * SPACE_MIN / 1000000);
+    return 0;
+}
+
+int log_set_copies_aside(struct fleet *f, struct err *e)
+{
+    if (rename(COPIES_DIR, text_fmt(&f->a, COPIES_DIR ".%" PRId64, fleet_now_s())) < 0 &&
+        errno != ENOENT)
+        return err_set(e, -errno, "rename " COPIES_DIR);
+    return 0;
+}
+
+const char *log_copy_dir(struct arena *a, const char *copies, const char *id)
+{
+    return text_fmt(a, "%s/machines/%s", copies, id);
+}
+
+const char *log_policy_key_path(struct arena *a, const char *keys, const char *name)
+{
+    return text_fmt(a, "%s/policy%.13s.pub", keys, strchr(name, '.'));
+}
+
+int log_read_record(struct fleet *f, const char *copies, const char *id, struct json **ret,
+                    struct err *e)
+{
+    return log_read_object(f, text_fmt(&f->a, "%s/record.json", log_copy_dir(&f->a, copies, id)),
+                           ret, e);
+}
+
+struct log_extent log_record_extent(const struct json *record)
+{
+    const struct json *checkpoint = json_get(record, "checkpoint");
+    struct log_extent extent = {.end = {(uint64_t)json_get_i64(checkpoint, "size", 0),
+                                        (uint64_t)json_get_i64(checkpoint, "vault_seq", 0)}};
+
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++)
+        extent.start[k] = (uint64_t)json_get_i64(json_get(record, "starts"), log_kind_names[k], 0);
+    return extent;
+}
+
+void log_record_set_starts(struct arena *a, struct json *record, const struct log_extent *extent)
+{
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++)
+        json_set_cstr(roster_part(a, record, "starts"), log_kind_names[k],
+                      json_i64(a, (int64_t)extent->start[k]));
+}
+
 static struct log_segment segment_at(const struct log_copy *c, uint64_t start)
 {
     return (struct log_segment){
@@ -50,7 +108,7 @@ static struct log_segment segment_at(const struct log_copy *c, uint64_t start)
         start};
 }
 
-int log_copy_list(struct arena *a, const char *dir, enum log_kind kind, struct log_copy *ret,
+int log_copy_list(struct arena *a, const char *dir, enum copy_kind kind, struct log_copy *ret,
                   struct err *e)
 {
     struct json *names = NULL;
@@ -121,7 +179,7 @@ static int read_segment(const char *path, struct buf *out, struct err *e)
         return err_set(e, r, "read %s", path);
     if (out->n && out->p[out->n - 1] != '\n')
         out->n = last_line_at(buf_slice(out));
-    return out->n ? 0 : err_say(e, ERR_NOT_TRUSTED, "%s is damaged", path);
+    return out->n ? 0 : err_say(e, ERR_DATA_DAMAGED, "%s is damaged", path);
 }
 
 /* Sets the copy's next position from the text, which is the end of the current segment. */
@@ -130,7 +188,7 @@ static int take_end(struct log_copy *c, struct slice text, struct err *e)
     if (c->kind == LOG_OF_VAULT) {
         const int r = chain_line_head(slice_trim(text, "\n"), &c->head);
         c->next = c->head.seq + 1;
-        return r < 0 ? err_say(e, ERR_NOT_TRUSTED, "%s is damaged", c->current.path) : 0;
+        return r < 0 ? err_say(e, ERR_DATA_DAMAGED, "%s is damaged", c->current.path) : 0;
     }
     text = tail_of(text);
     if (text.n > TAIL_MAX)
@@ -142,7 +200,7 @@ static int take_end(struct log_copy *c, struct slice text, struct err *e)
 
 int log_copy_resume(struct log_copy *c, struct err *e)
 {
-    cleanup_buf struct buf text = {.max = SEGMENT_MAX};
+    cleanup_buf struct buf text = {.max = LOG_SEGMENT_MAX};
 
     if (!c->n)
         return 0;
@@ -150,6 +208,11 @@ int log_copy_resume(struct log_copy *c, struct err *e)
     const int r = read_segment(c->current.path, &text, e);
     c->current.bytes = text.n;
     return r ?: take_end(c, buf_slice(&text), e);
+}
+
+/* A log is copied on after a cleared TPM or a gap in its counter. The audit reports both. */
+static void pass_break(void *ctx, const struct runlog_break *found)
+{
 }
 
 /* Verifies new lines of rkt's log. The text must begin with the copy's tail. */
@@ -160,6 +223,7 @@ static int verify_rkt(const struct log_copy *c, struct slice text, struct runlog
     struct runlog_verdict verdict;
 
     expected.lacks_beginning = c->next > c->tail.n;
+    expected.on_break = pass_break;
     return runlog_verify(text, &expected, &verdict, &notes, e);
 }
 
@@ -192,7 +256,7 @@ static int write_lines(const struct log_segment *s, struct slice lines)
 
 int log_copy_append(struct log_copy *c, struct slice lines, EVP_PKEY *key, struct err *e)
 {
-    cleanup_buf struct buf text = {.max = SEGMENT_MAX};
+    cleanup_buf struct buf text = {.max = LOG_SEGMENT_MAX};
     const struct slice first = runlog_take_line(&(struct slice){lines.p, lines.n});
     const struct runlog_expected expected = {key, .lacks_end = true};
     struct chain_head head;
@@ -211,7 +275,7 @@ int log_copy_append(struct log_copy *c, struct slice lines, EVP_PKEY *key, struc
     const bool begins_with_entry = chained || entry_time_s(first) >= 0;
     if (!c->current.path || (is_full && begins_with_entry))
         c->current = segment_at(c, chained ? head.seq : c->next);
-    if (c->current.bytes + lines.n > SEGMENT_MAX)
+    if (c->current.bytes + lines.n > LOG_SEGMENT_MAX)
         return err_say(e, ERR_NOT_TRUSTED, "too many lines are no entries");
     r = write_lines(&c->current, lines);
     if (r < 0)
@@ -240,7 +304,7 @@ int log_copy_choose_start(const struct log_copy *c, uint64_t bytes, int64_t now_
     if (c->kind == LOG_OF_VAULT && c->n && !*start)
         *start = c->segments[0].start;
     for (size_t i = 0; left > bytes && i + 1 < c->n; left -= c->segments[i++].bytes) {
-        cleanup_buf struct buf text = {.max = SEGMENT_MAX};
+        cleanup_buf struct buf text = {.max = LOG_SEGMENT_MAX};
         const int r = c->kind == LOG_OF_RKT ? read_segment(c->segments[i].path, &text, e) : 0;
 
         if (r < 0)

@@ -5,6 +5,7 @@
 #include "auditlog/anchor.h"
 #include "base/file.h"
 #include "fleet/client/unit.h"
+#include "fleet/core/level.h"
 #include "fleet/monitor/audit_log.h"
 #include "fleet/trust/log_copy.h"
 #include "fleet/trust/prover.h"
@@ -174,6 +175,57 @@ int log_source_part(struct fleet *f, const struct json *body, struct json **ret,
     return r;
 }
 
+/* Gives the position of the first entry that begins at or after `from`. It skips erased bytes. */
+static int find_entry(int fd, uint64_t from, uint64_t *ret)
+{
+    __attribute__((cleanup(arena_deinit))) struct arena a;
+    cleanup_free uint8_t *bytes = xmalloc(LOG_PART_BYTES);
+    const off_t at = lseek(fd, (off_t)from, SEEK_DATA);
+    const ssize_t n = at < 0 ? -1 : pread(fd, bytes, LOG_PART_BYTES, at);
+    struct runlog_entry entry;
+
+    arena_init(&a, RUNLOG_ARENA_MAX);
+    if (n < 0)
+        return -errno;
+    struct slice rest = slice_of(bytes, (size_t)n);
+    while (rest.n && !rest.p[0])
+        rest = slice_skip(rest, 1);
+    while (rest.n) {
+        const struct slice line = runlog_take_line(&rest);
+        *ret = (uint64_t)at + (uint64_t)(line.p - bytes);
+        if (runlog_entry_parse(&a, line, &entry) == 0)
+            return 0;
+    }
+    return -ENODATA;
+}
+
+/* Erases the old part of rkt's log once a server has `copied` that many bytes, and gives the
+ * position at which the log then begins. The file keeps its size and has a hole instead, so that no
+ * position changes, and no writer has to know. */
+static int rotate(const struct fleet *f, uint64_t copied, uint64_t size, uint64_t *ret_start,
+                  struct err *e)
+{
+    cleanup_close int fd = open(RUNLOG_FILE, O_RDWR | O_CLOEXEC);
+    uint8_t first = 1;
+    uint64_t start = 0;
+
+    *ret_start = 0;
+    if (size <= RUNLOG_KEPT_BYTES)
+        return 0;
+    int r = fd < 0 || pread(fd, &first, 1, 0) < 0 ? -errno : 0;
+    if (r == 0 && !first)
+        r = find_entry(fd, 0, ret_start);
+    const bool is_due = MIN(copied, size) > *ret_start + 2 * RUNLOG_KEPT_BYTES;
+    if (r < 0 || !is_due || f->roster.settings.level < LEVEL_AUDIT_LEDGER)
+        return r < 0 ? err_set(e, r, "find the beginning of " RUNLOG_FILE) : 0;
+    /* On a file system without holes the log only keeps growing, which must not stop its copying.
+     */
+    if (find_entry(fd, MIN(copied, size) - RUNLOG_KEPT_BYTES - LOG_PART_BYTES, &start) == 0 &&
+        fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, (off_t)start) == 0)
+        *ret_start = start;
+    return 0;
+}
+
 /* If the TPM has changed, the old log is renamed and a new one begins, because a TPM cannot
  * continue another TPM's log. */
 static int bind_log(struct fleet *f, const char *ek, struct err *e)
@@ -241,7 +293,10 @@ int log_source_checkpoint(struct fleet *f, const struct json *body, struct json 
     r = r ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
     r = r ?: anchor_boot(tpm, nonce, e);
     r = r ?: runlog_checkpoint(tpm, RUNLOG_FILE, nonce, &checkpoint, &line, e);
+    uint64_t start = 0;
+    r = r ?: rotate(f, (uint64_t)json_get_i64(body, "copied", 0), checkpoint.size, &start, e);
     *ret = log_checkpoint_json(&f->a, &checkpoint);
+    json_set_cstr(*ret, "start", json_i64(&f->a, (int64_t)start));
     json_set_cstr(*ret, "unlogged", json_bool(&f->a, unlogged));
     return r;
 }

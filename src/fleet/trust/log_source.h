@@ -18,7 +18,9 @@ int log_source_take_down(struct fleet *f, struct err *e);
 /* Returns a sentence if rkt's log is not configured as the fleet requires, or NULL. */
 const char *log_source_warning(struct fleet *f);
 
-/* Has the TPM sign the ends of the logs with the body's `nonce`. Only one thread may call it.
+/* Has the TPM sign the ends of the logs with the body's `nonce`. It also rotates rkt's log, of
+ * which the caller has `copied` so many bytes, and responds with that log's `start`. Only one
+ * thread may call it.
  * Returns 0, ERR_USAGE, ERR_CONFIG if `ek` names another TPM, or a failure of the TPM or of a file.
  */
 int log_source_checkpoint(struct fleet *f, const struct json *body, struct json **ret,

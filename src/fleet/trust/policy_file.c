@@ -160,4 +160,7 @@ void policy_file_summarize(const struct tpm_policy *p)
         print_release_key(p->release_keys[i]);
     if (p->n_release_keys)
         puts("  Machines install no release that another key has signed.");
+    for (size_t i = 0; i < p->n_acknowledged; i++)
+        printf("  acknowledged for %s: %s\n", p->acknowledged[i].machine,
+               p->acknowledged[i].problem);
 }

@@ -29,7 +29,7 @@ static int tear_down(void **state)
     return file_remove_all(AT_FDCWD, made);
 }
 
-static struct log_copy opened(enum log_kind kind)
+static struct log_copy opened(enum copy_kind kind)
 {
     struct log_copy c;
 
@@ -39,7 +39,7 @@ static struct log_copy opened(enum log_kind kind)
 
 /* Returns at least that many bytes of log lines that continue the chain at `head`, and advances
  * `head`. */
-static struct slice lines(enum log_kind kind, struct chain_head *head, size_t bytes, int64_t day)
+static struct slice lines(enum copy_kind kind, struct chain_head *head, size_t bytes, int64_t day)
 {
     cleanup_buf struct buf all = {.max = 2 * LOG_PART_BYTES}, line = {.max = RUNLOG_LINE_MAX};
 
@@ -62,7 +62,7 @@ static struct slice lines(enum log_kind kind, struct chain_head *head, size_t by
     return slice_str(text_copy(&a, buf_slice(&all)));
 }
 
-static int append(enum log_kind kind, struct slice text)
+static int append(enum copy_kind kind, struct slice text)
 {
     struct log_copy c = opened(kind);
 
@@ -71,7 +71,7 @@ static int append(enum log_kind kind, struct slice text)
 
 static void another_history_is_refused(void **state)
 {
-    for (enum log_kind k = 0; k < LOG_KINDS; k++) {
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++) {
         struct chain_head head = {0}, other = {0};
         const struct slice first = lines(k, &head, 1000, 1);
 
@@ -88,7 +88,7 @@ static void another_history_is_refused(void **state)
 
 static void a_torn_line_of_the_copy_is_written_again(void **state)
 {
-    for (enum log_kind k = 0; k < LOG_KINDS; k++) {
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++) {
         struct chain_head head = {0};
         const struct slice first = lines(k, &head, 1, 1), second = lines(k, &head, 1, 1);
 
@@ -103,7 +103,7 @@ static void pruning_spares_the_last_segment_and_recent_starts(void **state)
 {
     static const int64_t days[] = {1, 10, 1, 1};
 
-    for (enum log_kind k = 0; k < LOG_KINDS; k++) {
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++) {
         struct chain_head head = {0};
         uint64_t start = 0;
 

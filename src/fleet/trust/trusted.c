@@ -23,6 +23,8 @@ static const char *find_new_field(const struct tpm_policy *p)
         return "pcr7_changes";
     if (p->n_new_firmware)
         return "new_firmware";
+    if (p->n_acknowledged)
+        return "acknowledged";
     return NULL;
 }
 

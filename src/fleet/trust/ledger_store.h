@@ -1,0 +1,39 @@
+/*
+ * ledger_store: the ledger in etcd, and a server's copy of it (docs/formats/audit-ledger.md).
+ *
+ * Functions return 0, a negated errno, a failure of etcd, or what ledger_read does. A function that
+ * changes the ledger needs the lock "ledger".
+ */
+#ifndef FLEET_LEDGER_STORE_H
+#define FLEET_LEDGER_STORE_H
+
+#include "fleet/fleet.h"
+#include "fleet/trust/ledger.h"
+
+#define LEDGER_NAME "ledger.jsonl"
+
+/* Reads the copy in a directory of copies, from where l ends. A missing file has no entries. */
+int ledger_load(struct ledger *l, const char *dir, struct err *e);
+/* Replaces this server's copy. */
+int ledger_save(const struct ledger *l, struct err *e);
+/* Gives the number of l's entries that etcd has too. Returns ERR_NOT_TRUSTED if the last of them,
+ * whose hash covers the others, differs. */
+int ledger_compare(struct fleet *f, const struct ledger *l, int64_t *ret, struct err *e);
+/* Gives l the entries that only etcd has, and etcd those that only l has, as after a restore.
+ * Returns 1 if etcd has lacked any, and ERR_NOT_TRUSTED if the two differ in an entry. */
+int ledger_sync(struct fleet *f, struct ledger *l, struct err *e);
+/* Adds an entry to etcd and to l. Returns ERR_IN_USE if another server has added one first. */
+int ledger_append(struct fleet *f, struct ledger *l, struct json *entry, struct err *e);
+
+/* These store and read the text of a policy, by its SHA-256 in hexadecimal. */
+int ledger_put_policy(struct fleet *f, const char *text, struct err *e);
+int ledger_get_policy(struct fleet *f, const char *digest, const char **ret, struct err *e);
+
+/* Gives an object with the last checkpoint of each log that goes on, by the log's ID. Each has the
+ * members of log_extent_write. */
+int ledger_get_checkpoints(struct fleet *f, struct json **ret, struct err *e);
+/* Stores a log's last checkpoint, or deletes it if the extent is NULL. */
+int ledger_put_checkpoint(struct fleet *f, const char *id, const struct log_extent *extent,
+                          struct err *e);
+
+#endif

@@ -1,0 +1,36 @@
+/*
+ * log_peer: a server fetches the copies that it lacks from the other servers.
+ *
+ * A copy is verified before it takes the place of the server's own, so a peer can withhold a log
+ * but not change one.
+ */
+#ifndef FLEET_LOG_PEER_H
+#define FLEET_LOG_PEER_H
+
+#include "fleet/fleet.h"
+#include "fleet/trust/ledger.h"
+
+/* A request with a `machine` gets that copy's `record`, and its `files` with their sizes. With a
+ * `file` and an offset `from`, it gets up to LOG_PART_BYTES as `data`. */
+#define LOG_PEER_ROUTE "/v1/audit/copy"
+
+/* Responds to LOG_PEER_ROUTE. Returns 0, ERR_USAGE or a negated errno. */
+int log_peer_serve(struct fleet *f, const struct json *body, struct json **ret, struct err *e);
+
+struct log_peers {
+    struct arena *a;
+    uint64_t end_ns; /* The monotonic time at which fetching stops. */
+    /* The names of the servers that have failed, which are not asked again. It is an object in a.
+     */
+    struct json *silent;
+};
+
+/* Replaces this server's copy of the log by the longest that another server has, if that is longer
+ * than `own`. The caller has the lock "log-copier". Returns 1 if it has done so, 0 if no server
+ * that responds has such a copy, ERR_DEADLINE if the next call has to go on, or another failure. */
+int log_peer_fetch(struct log_peers *peers, const struct roster *roster, const char *self,
+                   const struct ledger_log *log, const struct log_extent *own, struct err *e);
+/* Whether a fetch has begun and not finished. */
+bool log_peer_is_fetching(struct fleet *f);
+
+#endif

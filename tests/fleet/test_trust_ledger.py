@@ -1,0 +1,205 @@
+"""The audit of a trusted fleet stays the same while machines, TPMs and servers come and go. The tests build on each other."""
+import hashlib
+import json
+import shutil
+import subprocess
+import types
+from pathlib import Path
+from typing import Any, Iterator
+
+import pytest
+
+from harness.eventlog import boot
+from harness.fleet import Fleet, admit, machines_with_tpms, refusal, signed_policy, wait_ready
+from harness.images import aci
+from harness.machines import Machine
+from harness.pods import busybox
+from harness.ring import program
+
+pytestmark = pytest.mark.slow
+Site = types.SimpleNamespace
+
+COPIES = "var/lib/stead-fleet/logs"
+RKT_LOG = "var/lib/rkt-log/log.jsonl"
+RUN = "stead rkt run --net=none --no-overlay --insecure-options=image /root/app.aci"
+PUBLISH = "stead trust sign policy --key key; stead trust apply policy"
+
+
+@pytest.fixture(scope="module")
+def site() -> Iterator[Site]:
+    with machines_with_tpms("a", "b", "c", "w", certified=False) as (a, b, c, w):
+        for machine in a, b, c, w:
+            machine.tpm.path.chmod(0o666)
+        (w.root / "root/app.aci").write_bytes(aci("example.com/app", busybox(), app={"exec": ["/bin/sh", "-c", ":"], "user": "0", "group": "0"}))
+        signed_policy(a, "one", a, b, c, w)
+        a.sh(f"stead trust allow policy {w.sh('stead rkt fetch --full --insecure-options=image /root/app.aci')}; stead trust sign policy --key key")
+        fleet = Fleet(a, "--services=none --trusted --policy policy --policy-key public --allow-unencrypted")
+        w.sh(a.sh("stead token --tpm"))
+        wait_ready(a, w)
+        yield Site(fleet=fleet, a=a, b=b, c=c, w=w)
+
+
+def audit(server: Machine, options: str = "") -> dict[str, Any]:
+    done = server.run("bash", "-c", f"stead trust audit --refresh --json {options} | tee report.json", status=None)
+    report = json.loads(done.stdout)
+    found = report["problems"] + [f"{m['name']}: {problem}" for m in report["machines"] for problem in m["problems"]]
+    assert report["passed"] == (not found)
+    return {"problems": found, **{m["name"]: m for m in report["machines"]}}
+
+
+def starts(machine: dict[str, Any]) -> list[tuple[int, str]]:
+    return [(event["epoch"], event["release"]) for event in machine["events"] if event["kind"] == "start" and event["proven"]]
+
+
+def history(machine: dict[str, Any]) -> dict[str, Any]:
+    return {key: machine[key] for key in ("id", "member", "joined", "ended", "clearings", "boots", "events", "acknowledged")}
+
+
+def reboot(machine: Machine, kernel: bytes = b"kernel 1", clear: bool = False) -> None:
+    machine.poweroff()
+    if clear:
+        machine.tpm.clear()
+    boot(machine.tpm, kernel)
+    machine.boot()
+    machine.sh("systemctl start stead-fleet")
+
+
+def test_each_clearing_of_a_tpm_begins_an_epoch(site: Site) -> None:
+    """The boot count falls at the first clearing, and repeats itself at the second."""
+    a, w = site.a, site.w
+    w.sh(f"{RUN}; stead rkt log anchor")
+    for _ in range(2):
+        reboot(w, clear=True)
+        w.sh(f"{RUN}; stead rkt log anchor || true")
+    found = audit(a)
+    assert found["problems"] == [] and starts(found["w"]) == [(1, "one"), (2, "one"), (3, "one")]
+    assert [boot["epoch"] for boot in found["w"]["boots"]] == [1, 2, 3]
+    assert "Epoch 3 from 20" in a.sh("stead trust audit")
+
+
+def test_an_acknowledged_boot_stays_visible_and_excuses_no_other(site: Site) -> None:
+    a, w = site.a, site.w
+    reboot(w, b"intruder")
+    assert [problem[:8] for problem in audit(a)["problems"]] == ["w: its l", "w: at 20"]
+    assert "has to be mended instead" in a.sh("stead trust acknowledge policy report.json 2>&1")
+    assert "no new problem" in refusal(a, "stead trust acknowledge policy report.json")
+    reboot(w)
+    wait_ready(w)
+    assert len(audit(a)["problems"]) == 1, "an unsigned acknowledgement has counted"
+    assert "acknowledged for w." in a.sh(PUBLISH)
+    found = audit(a)
+    assert found["problems"] == [] and len(starts(found["w"])) == 3 and "no policy allows" in found["w"]["acknowledged"][0]
+    reboot(w, b"intruder")
+    audit(a)
+    reboot(w)
+    wait_ready(w)
+    assert len(audit(a)["problems"]) == 1
+    a.sh(f"stead trust acknowledge policy report.json; {PUBLISH}")
+
+
+def test_a_deleted_release_and_acknowledgement_still_explain_the_past(site: Site) -> None:
+    a, w = site.a, site.w
+    for machine in a, w:
+        reboot(machine, b"kernel 2")
+    for machine in site.b, site.c:
+        boot(machine.tpm, b"kernel 2")
+    admit(a, "two", a)
+    policy = json.loads(a.sh("cat policy"))
+    policy.update(acknowledged=[], releases=[release for release in policy["releases"] if release["name"] == "two"])
+    a.sh(f"cat >policy; {PUBLISH}", stdin=json.dumps(policy))
+    wait_ready(a, w)
+    w.sh(RUN)
+    found = audit(a)
+    assert found["problems"] == [] and starts(found["w"])[-2:] == [(3, "one"), (3, "two")] and len(found["w"]["acknowledged"]) == 2
+
+
+def test_a_long_log_is_rotated_once_it_is_copied(site: Site) -> None:
+    a, w, log = site.a, site.w, site.w.root / RKT_LOG
+    last = log.read_bytes().splitlines(keepends=True)[-1]
+    entry = json.loads(last)
+    lines = []
+    for number in range(entry["line"] + 1, entry["line"] + 30_000):
+        last = json.dumps({"line": number, "kind": "configuration", "time": "2020-01-01T00:00:00Z", "source": "s" * 500, "path": "p" * 500,
+                           "sha256": "", "counter": entry["counter"], "prev": hashlib.sha256(last).hexdigest()}).encode() + b"\n"
+        lines.append(last)
+    site.w.sh(f"flock /{RKT_LOG} cat >>/{RKT_LOG}", stdin=b"".join(lines).decode())
+    assert log.stat().st_size > 32 << 20
+    for _ in range(3):
+        found = audit(a, "--since=2021-01-01T00:00:00Z")
+    assert found["problems"] == [] and len(starts(found["w"])) == 4
+    assert 16 << 20 <= log.stat().st_blocks * 512 < 18 << 20
+    assert "stead trust audit" in refusal(w, f"stead rkt log key >log.pem; stead rkt log verify --key=log.pem /{RKT_LOG}")
+
+
+def test_a_machine_that_leaves_has_its_last_start_in_the_audit(site: Site, tmp_path_factory: pytest.TempPathFactory) -> None:
+    site.earlier = shutil.copytree(site.a.root / COPIES, tmp_path_factory.mktemp("earlier") / "logs")
+    site.w.sh(f"{RUN}; stead leave")
+    found = audit(site.a, "--since=2021-01-01T00:00:00Z")
+    assert found["problems"] == [] and len(starts(found["w"])) == 5 and not found["w"]["member"]
+    site.history = history(found["w"])
+
+
+def forge_removal(copy: Path) -> None:
+    lines = (copy / "ledger.jsonl").read_bytes().splitlines(keepends=True)
+    entry = {"kind": "removal", "machine": next(copy.glob("machines/w.*")).name, "time_s": 1, "seq": len(lines) + 1,
+             "prev": hashlib.sha256(lines[-1]).hexdigest()}
+    (copy / "ledger.jsonl").write_bytes(b"".join(lines) + json.dumps(entry).encode() + b"\n")
+
+
+@pytest.mark.parametrize("change, message", [
+    (":", ""),
+    ("rm -r machines/w.*; cp -r $EARLIER/machines/w.* machines/", "ends before its last checkpoint"),
+    ("rm -r machines/w.* keys/w.*", "its logs are missing"),
+    ("cp $EARLIER/ledger.jsonl .", "the ledger was cut or replaced"),
+    ("rm ledger.jsonl", "the ledger was cut or replaced"),
+    ("sed -i 's/\"worker\"/\"server\"/' ledger.jsonl", "does not continue it"),
+    ("sed -i '$s/\"rkt_end\":[0-9]*/\"rkt_end\":0/' ledger.jsonl", "the ledger was cut or replaced"),
+    ("rm $(ls policies/* | tail -1)", "is missing or replaced"),
+])
+def test_nothing_unsigned_decides(site: Site, tmp_path: Path, change: str, message: str) -> None:
+    copy = shutil.copytree(site.a.root / COPIES, tmp_path / "logs")
+    subprocess.run(["bash", "-ec", f"EARLIER={site.earlier}; {change}"], cwd=copy, check=True)
+    done = subprocess.run([program("stead"), "trust", "audit", copy, "--since=2021-01-01T00:00:00Z"], capture_output=True, text=True, check=False)
+    assert done.returncode == bool(message) and message in done.stdout.rpartition("\n\n")[2], done.stdout[-999:] + done.stderr
+
+
+def test_a_removal_that_no_server_has_signed_does_not_count(site: Site) -> None:
+    forge_removal(site.earlier)
+    (site.earlier / "members.json").write_text("{}")
+    done = subprocess.run([program("stead"), "trust", "audit", "--json", site.earlier, "--since=2021-01-01T00:00:00Z"], capture_output=True, check=False)
+    assert {m["name"]: m["member"] for m in json.loads(done.stdout)["machines"]} == {"a": True, "w": True}
+
+
+def test_the_history_outlives_the_last_of_its_servers(site: Site) -> None:
+    a, b = site.a, site.b
+    b.sh(a.sh("stead token --tpm --role server"))
+    wait_ready(a, b)
+    a.sh("stead leave")
+    found = audit(b, "--since=2021-01-01T00:00:00Z")
+    assert found["problems"] == [] and history(found["w"]) == site.history
+    assert [boot["release"] for boot in found["a"]["boots"]] == ["one", "two"] and not found["a"]["member"]
+    site.first_server = history(found["a"])
+
+
+def test_the_history_is_restored_from_a_backup(site: Site) -> None:
+    b, c = site.b, site.c
+    b.sh("stead backup; cp /var/backups/stead/*.tar /root/backup; stead backup --verify /root/backup")
+    shutil.copy(b.root / "root/backup", c.root / "root/backup")
+    b.poweroff()
+    c.sh("stead restore /root/backup", stdin="\n".join(site.fleet.keys))
+    wait_ready(c)
+    found = audit(c, "--since=2021-01-01T00:00:00Z")
+    assert found["problems"] == [] and (history(found["w"]), history(found["a"])) == (site.history, site.first_server)
+    assert found["c"]["member"] and not found["b"]["member"] and found["b"]["boots"]
+
+
+def test_etcd_gets_back_the_entries_that_it_has_lost_but_replaces_none(site: Site) -> None:
+    c, listing = site.c, "stead etcdctl get --prefix /stead/trust/ledger/ --print-value-only"
+    before = c.sh(listing)
+    c.sh("flock /run/stead-fleet/ledger.lock sh -c 'for p in ledger policies; do stead etcdctl del --prefix /stead/trust/$p/; done'")
+    assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == [] and c.sh(listing) == before
+    assert len(c.sh("stead etcdctl get --prefix --keys-only /stead/trust/policies/").split()) == before.count('"kind":"policy"')
+    last = c.sh("stead etcdctl get --prefix --keys-only /stead/trust/ledger/").split()[-1]
+    c.sh(f"stead etcdctl put {last} another")
+    assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == []
+    assert "in etcd differs from this server's copy" in c.sh("stead status || true")
