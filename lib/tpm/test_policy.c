@@ -204,6 +204,10 @@ static void each_field_is_checked_and_says_what_is_expected(void **state)
         {"\"images\":[{\"digest\":\"sha256:" HEX63 "A\"}]", "either a name"},
         {"\"images\":[{\"digest\":\"sha256:" HEX63 "ax\"}]", "either a name"},
         {"\"images\":[{\"digest\":\"sha384:" HEX63 "a\"}]", "either a name"},
+        {"\"pcr7_changes\":[{\"from\":\"" HEX63 "a\"}]", "'to' is missing"},
+        {"\"pcr7_changes\":[{\"from\":\"" HEX63 "a\",\"to\":\"a\"}]", "64 hexadecimal"},
+        {"\"new_firmware\":[{\"machine\":\"a\"}]", "'not_after' is missing"},
+        {"\"new_firmware\":[{\"machine\":\"a\",\"not_after\":\"soon\"}]", "a time"},
         {"\"serial\":", "line 1"},
     };
     static const uint8_t large[TPM_POLICY_MAX + 1];

@@ -69,6 +69,7 @@ static const struct command *const commands[] = {
     &command_update_build,
     &command_update_daemon,
     &command_update_disk,
+    &command_update_expect,
     &command_update_install,
     &command_update_keep,
     &command_update_verify,

@@ -1,4 +1,5 @@
 """release.json, as docs/formats/release.md describes it. Pure."""
+import base64
 import json
 import re
 from dataclasses import dataclass
@@ -28,9 +29,10 @@ class Manifest:
     generation: int  # The generation is 0 if the release does not encrypt the data partition.
 
 
-def encode(release: Manifest, image_sha256: str, kernel_sha256: str, events: list[dict[str, str]]) -> bytes:
+def encode(release: Manifest, image_sha256: str, kernel_sha256: str, events: list[dict[str, str]], certificate: bytes) -> bytes:
     members: dict[str, object] = {"format": FORMAT, "name": release.name, "architecture": ARCHITECTURE, "root": vars(release.root),
                                   "boot": vars(release.boot), "image_sha256": image_sha256, "kernel_sha256": kernel_sha256, "events": events}
+    members["certificate"] = base64.b64encode(certificate).decode()
     if release.generation:
         members["generation"] = release.generation
     return json.dumps(members, indent=2).encode() + b"\n"

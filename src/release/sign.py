@@ -84,7 +84,8 @@ def sign(directory: Path, notes: Notes, key: Path) -> None:
     kernel = pe.Image(image.loaded(image.sections[-1]))
     release = manifest.Manifest(notes.name, manifest.File((directory / "root.img").stat().st_size, notes.root_sha256),
                                 manifest.File(boot.stat().st_size, sha256_of(boot)), notes.generation)
-    described.write_bytes(manifest.encode(release, image.authenticode(), kernel.authenticode(), image.events(notes.stub_version)))
+    certificate = run("openssl", "x509", "-outform", "DER", stdin=notes.certificate.encode())
+    described.write_bytes(manifest.encode(release, image.authenticode(), kernel.authenticode(), image.events(notes.stub_version), certificate))
     run("openssl", "dgst", "-sha256", "-sign", key, "-out", directory / "release.json.sig", described)
     run("sync", *directory.iterdir(), directory)
     for name in NOTES, UKI:

@@ -416,6 +416,11 @@ static int next_boot(struct fleet *f, const struct request *rq, struct json **re
     return next_boot_prove(f, rq->body, ret, e);
 }
 
+static int boot_events(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
+{
+    return next_boot_events(f, ret, e);
+}
+
 static int check_next_boot(struct fleet *f, const struct request *rq, struct json **ret,
                            struct err *e)
 {
@@ -474,6 +479,7 @@ static const struct route routes[] = {
      .needs_quorum = true, .attested = true},
     {"/v1/moved", move_serve_notice, CALLER_SERVER, QUEUE_OPERATOR},
     {NEXT_BOOT_ROUTE, next_boot, CALLER_SERVER, QUEUE_TPM},
+    {NEXT_BOOT_EVENTS_ROUTE, boot_events, CALLER_SERVER, QUEUE_LOGS},
     {NEXT_BOOT_CHECK_ROUTE, check_next_boot, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {RECOVERY_KEY_ROUTE, recovery_key, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,

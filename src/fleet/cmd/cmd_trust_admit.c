@@ -1,10 +1,11 @@
 #include "fleet/cmd/command.h"
+#include "fleet/trust/next_boot.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/update/admission.h"
 #include "fleet/update/release_source.h"
 
 struct options {
-    char *from, **keys;
+    char *from, **keys, *db;
 };
 
 static const struct opt table[] = {
@@ -13,6 +14,9 @@ static const struct opt table[] = {
     OPT_LIST("key", struct options, keys, .arg = "FILE,...",
              .help = "public keys or certificates that verify the releases; only --from, if the "
                      "policy lists release keys"),
+    OPT_STR("db", struct options, db, .arg = "FILE",
+            .help = "for a release with another key: the update that puts its certificate into the "
+                    "firmware's db"),
     OPT_END,
 };
 
@@ -45,23 +49,65 @@ static int read_releases(struct fleet *f, const struct options *o, const struct 
     return r ?: read_release(f, p, p->n_release_keys ? NULL : o->keys, dir, ret_next, e);
 }
 
+/* Older manifests name no certificate. Then only the key that has signed the manifest can tell. */
+static bool has_other_certificate(const struct release *last, const struct release *next)
+{
+    if (!next->certificate.n)
+        return false;
+    if (last->certificate.n)
+        return !slice_eq(last->certificate, next->certificate);
+    return *last->signer && *next->signer && strcmp(last->signer, next->signer) != 0;
+}
+
+/* Gives the digest by which the firmware measures the next release's entry of db, or NULL if that
+ * is the last release's. The entry names an owner beside the certificate, so only db can tell. */
+static int find_authority(struct fleet *f, char *db, const struct release *last,
+                          const struct release *next, const uint8_t **ret, struct err *e)
+{
+    uint8_t *digest = arena_alloc(&f->a, SHA256_BYTES);
+    struct secure_boot_updates updates;
+
+    assert(digest);
+    *ret = db ? digest : NULL;
+    if (!db && has_other_certificate(last, next))
+        return err_say(e, ERR_USAGE,
+                       "the release has another certificate than --from, which changes PCR 7: give "
+                       "--db with the update that enrolls it, or with a copy of a machine's db");
+    if (!db)
+        return 0;
+    if (!next->certificate.n)
+        return err_say(
+            e, ERR_CONFIG,
+            "the release does not name its certificate: build it with this version of stead");
+    const int r =
+        next_boot_read_updates(f, (char *const[EFI_UPDATABLE]){[EFI_DB] = db}, false, &updates, e);
+    if (r == 0 &&
+        !secure_boot_authority_digest(&f->a, updates.lists[EFI_DB], next->certificate, digest))
+        return err_say(e, ERR_CONFIG, "%s lacks the certificate of the release '%s'", db,
+                       next->name);
+    return r;
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
     struct release last = {0}, next = {0};
+    const uint8_t *authority = NULL;
     struct tpm_policy policy;
 
     if (!o->from)
         return err_say(e, ERR_USAGE, "expected --from with the directory of the present release");
     int r = policy_file_read(f, args[0], NULL, &policy, e);
     r = r ?: read_releases(f, o, &policy, args[1], &last, &next, e);
+    r = r ?: find_authority(f, o->db, &last, &next, &authority, e);
     if (r != 0)
         return r;
     if (!o->keys && !policy.n_release_keys)
         fprintf(stderr, "Warning: without --key, nothing shows that the releases are as you have "
                         "built them.\n");
-    const int added = admission_add(&f->a, &policy, &last, &next, fleet_now_s(), e);
-    r = added > 0 ? policy_file_write(f, args[0], &policy, NULL, e) : added;
+    const int added = admission_add(&f->a, &policy, &last, &next, authority, fleet_now_s(), e);
+    r = added > 0 || (added == 0 && authority) ? policy_file_write(f, args[0], &policy, NULL, e)
+                                               : added;
     if (r < 0)
         return r;
     if (added)

@@ -1,3 +1,4 @@
+#include "base/clock.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/status/report.h"
@@ -10,11 +11,19 @@
 #define NAMES_SHOWN 10
 
 struct options {
-    char **skip;
+    char **skip, **new_firmware;
+    char *kek, *db, *dbx;
+    bool replace;
+    uint64_t within_ns;
 };
 
 static const struct opt table[] = {
     OPT_LIST("skip", struct options, skip, .arg = "NAME,...", .help = "machines to leave alone"),
+    OPT_SECURE_BOOT_UPDATES(struct options),
+    OPT_LIST("new-firmware", struct options, new_firmware, .arg = "NAME,...",
+             .help = "machines whose disks are to unlock without PCR 7, for their first boot with "
+                     "new firmware"),
+    OPT_FIRMWARE_WITHIN(struct options),
     OPT_END,
 };
 
@@ -46,6 +55,76 @@ static int collect(struct fleet *f, struct tpm_policy *p, const struct report *r
     return r;
 }
 
+/* The updates of Secure Boot's variables, and the values of PCR 7 that they are planned for. */
+struct key_plans {
+    struct secure_boot_updates updates;
+    struct json *done;
+    size_t n_added;
+};
+
+/* Adds the boots with the updated variables. The machine only supplies the events behind a PCR 7
+ * that the policy has, so it cannot choose what is added. One machine serves for all with its
+ * value. */
+static int plan_keys(struct fleet *f, struct tpm_policy *p, const struct report *report,
+                     struct key_plans *plans, struct err *e)
+{
+    struct secure_boot present, plan[SECURE_BOOT_STEPS];
+    struct machine m = *report->machine;
+    struct claim claim;
+    const struct applicant who = {&claim, true, fleet_now_s()};
+    int r = claim_read(&f->a, report->json, &claim, e);
+
+    if (r < 0)
+        return r;
+    if (attestation_decide(p, &f->roster, &who, &m, e) < 0)
+        return err_wrap(e, ERR_PERMISSION_DENIED, "its present boot is refused");
+    const uint8_t *pcr = claim.pcrs.value[PCR_SECURE_BOOT];
+    const char *value = text_hex(&f->a, slice_of(pcr, SHA256_BYTES));
+    if (text_array_has(plans->done, value))
+        return 0;
+    r = next_boot_ask_events(f, report->machine, pcr, &present, e)
+            ?: secure_boot_plan(&f->a, &present, &plans->updates, plan, e);
+    if (r != 0)
+        return r;
+    json_add(plans->done, json_cstr(&f->a, value));
+    plans->n_added += admission_add_plan(&f->a, p, plan, who.now_s);
+    const char *next = text_hex(&f->a, slice_of(plan[SECURE_BOOT_STEPS - 1].pcr, SHA256_BYTES));
+    if (strcmp(value, next) == 0)
+        printf("Machines like %s, whose PCR 7 is %.12s, have booted with these updates already.\n",
+               m.name, value);
+    else
+        printf("On machines like %s, the updates change PCR 7 from %.12s to %.12s.\n", m.name,
+               value, next);
+    return 0;
+}
+
+/* Replaces these machines' announcements of new firmware, and removes those that have ended. */
+static int announce_firmware(struct fleet *f, struct tpm_policy *p, const struct options *o,
+                             struct err *e)
+{
+    struct tpm_policy_firmware *all =
+        arena_alloc(&f->a, (p->n_new_firmware + f->roster.n) * sizeof *all);
+    struct json *names = json_arr(&f->a);
+    size_t n = 0;
+
+    assert(all);
+    for (char **name = o->new_firmware; *name; name++) {
+        if (!roster_find_name(&f->roster, *name))
+            return err_say(e, ERR_USAGE, "the fleet has no machine '%s'", *name);
+        if (!text_array_has(names, *name))
+            all[n++] = (struct tpm_policy_firmware){*name, next_boot_firmware_end_s(o->within_ns)};
+        json_add(names, json_cstr(&f->a, *name));
+    }
+    for (size_t i = 0; i < p->n_new_firmware; i++) {
+        const struct tpm_policy_firmware *old = &p->new_firmware[i];
+        if (old->not_after_s > fleet_now_s() && !text_array_has(names, old->machine))
+            all[n++] = *old;
+    }
+    p->new_firmware = all;
+    p->n_new_firmware = n;
+    return 0;
+}
+
 /* Prints each description once, with the machines that have it, and clears them. */
 static void print_groups(struct fleet *f, const char **changes)
 {
@@ -69,9 +148,17 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
     size_t n = 0, added = 0, failed = 0;
+    struct key_plans plans = {.done = json_arr(&f->a)};
     struct tpm_policy policy;
-    int r = fleet_load_member(f, ROLE_SERVER, e) ?: policy_file_read(f, args[0], NULL, &policy, e) ?: registry_refresh(f, NULL, e);
 
+    if (o->within_ns && !o->new_firmware)
+        return err_say(e, ERR_USAGE, "--within needs --new-firmware");
+    int r = fleet_load_member(f, ROLE_SERVER, e) ?: policy_file_read(f, args[0], NULL, &policy, e) ?: registry_refresh(f, NULL, e);
+    r = r
+            ?: next_boot_read_updates(f, (char *const[]){o->kek, o->db, o->dbx}, o->replace,
+                                      &plans.updates, e);
+    if (r == 0 && o->new_firmware)
+        r = announce_firmware(f, &policy, o, e);
     if (r != 0)
         return r;
     cleanup_free const char **changes = xcalloc(f->roster.n, sizeof *changes);
@@ -94,13 +181,29 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
             printf("The %s %s is left out: %s\n", role_names[m->role], m->name, why.msg);
         added += r > 0;
         failed += r < 0;
+        skipped[i] |= r < 0 || m->removing;
     }
     const size_t removed = before + added - policy.n_releases;
-    r = added || removed ? policy_file_write(f, args[0], &policy, NULL, e) : 0;
+    const size_t before_plans = policy.n_releases;
+    const bool has_updates = o->kek || o->db || o->dbx;
+    for (size_t i = 0; has_updates && i < n; i++) {
+        const struct machine *m = reports[i].machine;
+        struct err why = {0};
+        if (skipped[i] || plan_keys(f, &policy, &reports[i], &plans, &why) == 0)
+            continue;
+        printf("The %s %s is left out: %s\n", role_names[m->role], m->name, why.msg);
+        failed++;
+    }
+    added += policy.n_releases - before_plans;
+    const bool is_changed = added || removed || plans.n_added || o->new_firmware;
+    r = is_changed ? policy_file_write(f, args[0], &policy, NULL, e) : 0;
     if (r < 0)
         return r;
     print_groups(f, changes);
-    if (added || removed)
+    if (o->new_firmware)
+        puts("The new firmware is announced. Its boots are admitted only once you have learned "
+             "them.");
+    if (is_changed)
         printf("Entries added to %s: %zu; outdated ones removed: %zu. If you expect these changes, "
                "sign it, and apply it.\n",
                args[0], added, removed);
@@ -113,6 +216,7 @@ const struct command command_trust_collect = {
     "trust collect",
     "POLICY",
     "Adds to the file POLICY what each machine with GRUB will boot next, if its present boot fits. "
+    "With updates of Secure Boot's variables, it adds each machine's boots after these updates. "
     "Type this on a server.\n\n"
     "The exit status is 1 if a machine was left out, and 2 after an error.\n",
     COMMAND_OPTIONS(table, struct options),

@@ -7,6 +7,7 @@
 #include "fleet/trust/os_files.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/update/admission.h"
+#include "fleet/update/sealing.h"
 
 struct options {
     char *release, *pcrs, *role, *ek_ca, *tpm, *event_log, *next_boot;
@@ -191,6 +192,20 @@ static const char *name_by_pcrs(struct fleet *f, struct tpm_pcrs pcrs, bool is_p
     return text_hex(&f->a, slice_of(digest, 4));
 }
 
+/* If new firmware has changed this machine's PCR 7, the other machines of its model can seal their
+ * disks' keys to the new value, and so need not do without PCR 7. */
+static void add_firmware_change(struct fleet *f, struct tpm_policy *p, const struct tpm_pcrs *boot)
+{
+    uint8_t former[SHA256_BYTES];
+
+    if (!sealing_former_pcr(f, former) ||
+        !admission_has_boot(p, former, boot->value[PCR_KERNEL_IMAGE], fleet_now_s()))
+        return;
+    if (secure_boot_add_change(&f->a, p, former, boot->value[PCR_SECURE_BOOT]))
+        fprintf(stderr, "The new firmware has changed PCR 7. With this policy, machines that have "
+                        "the old value prepare their disks for the new one.\n");
+}
+
 /* Adds the release to the policy unless the machine's boot matches an entry, and names it if it has
  * no name. kernel is the name of GRUB's kernel, or NULL. */
 static int add_release(struct fleet *f, const struct options *o, struct tpm_policy *p,
@@ -221,6 +236,7 @@ static int add_release(struct fleet *f, const struct options *o, struct tpm_poli
     if (!exact && p->n_releases && release->pcrs.mask & ~p->releases[p->n_releases - 1].pcrs.mask)
         fprintf(stderr,
                 "Unlike the last entry, the new one has all of the PCRs " DEFAULT_PCRS ".\n");
+    add_firmware_change(f, p, &boot->pcrs);
     admission_reserve(&f->a, p, 1);
     admission_insert(p, *release, is_private ? ek : NULL);
     return 0;

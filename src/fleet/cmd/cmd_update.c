@@ -2,9 +2,9 @@
 #include "base/clock.h"
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
-#include "fleet/update/updater.h"
+#include "fleet/update/sealing.h"
 
-#define SUBCOMMANDS "build|sign|verify|disk|install|keep|start|stop|status|daemon|unlock"
+#define SUBCOMMANDS "build|sign|verify|disk|install|keep|expect|start|stop|status|daemon|unlock"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -24,6 +24,7 @@ const struct command command_update = {
     "  disk     write a release to the disk of a new machine\n"
     "  install  have this machine try a release at its next boot\n"
     "  keep     keep the release that this machine has booted\n"
+    "  expect   prepare the encrypted disk for new firmware or Secure Boot keys\n"
     "  start    bring a release to one machine of the fleet after the other\n"
     "  stop     stop that roll-out\n"
     "  status   show the releases of this machine and of its fleet\n"
@@ -168,7 +169,7 @@ static int run_keep(struct fleet *f, const void *options, char **args, struct er
     r = kept ? 0 : updater_keep(&u, e);
     if (r == 0)
         printf("The release '%s' is kept%s.\n", u.running.name, kept ? " already" : "");
-    return r ?: updater_secure(&u, e);
+    return r ?: updater_secure(&u, e) ?: sealing_sync(&u, e);
 }
 
 const struct command command_update_keep = {

@@ -16,7 +16,7 @@
 #include "fleet/machine/reboots.h"
 #include "fleet/status/report.h"
 #include "fleet/update/rollout_server.h"
-#include "fleet/update/updater.h"
+#include "fleet/update/sealing.h"
 
 /* The time between rounds. systemd refuses to start a health check more than five times in ten
  * seconds. */
@@ -28,6 +28,9 @@
 /* The long pause after a failed write to the firmware or the TPM, because each try may wear their
  * flash memory. */
 #define FIRMWARE_PAUSE_NS (600 * NS_PER_S)
+/* The time between looks at the policy's plans and at Secure Boot's variables. Reading a variable
+ * stops all processors for a moment. */
+#define NEXT_BOOT_PAUSE_NS (15 * NS_PER_S)
 
 struct retry {
     uint64_t next_ns;
@@ -39,7 +42,8 @@ struct daemon {
     /* When the firmware's state is next synchronized. The time is UINT64_MAX once that has
      * succeeded. */
     struct retry sync;
-    struct retry arming, securing;
+    struct retry arming, securing, sealing;
+    uint64_t next_boot_ns; /* When the next boot is looked at again. */
     struct {
         char rollout[64];
         uint64_t next_ns, pause_ns;
@@ -212,6 +216,31 @@ static int follow_rollout(struct daemon *d, struct updater *u, struct err *e)
     return publish(f, &p, e);
 }
 
+/* Seals the disk's key for planned boots, and leaves a warning about the next boot for the status.
+ */
+static void watch_next_boot(struct daemon *d, struct updater *u)
+{
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+    struct err *failure = &d->sealing.failure;
+
+    if (now_ns < d->next_boot_ns)
+        return;
+    d->next_boot_ns = now_ns + NEXT_BOOT_PAUSE_NS;
+    if (now_ns >= d->sealing.next_ns) {
+        const int r = sealing_sync(u, failure);
+        if (r == 0)
+            *failure = (struct err){0};
+        else if (r != ERR_UNAVAILABLE)
+            d->sealing.next_ns = now_ns + FIRMWARE_PAUSE_NS;
+    }
+    const char *warning = sealing_warning(u) ?: failure->msg;
+    if (*warning)
+        (void)fleet_write_file(u->f, OS_BOOT_WARNING_FILE, text_fmt(&u->f->a, "%s\n", warning),
+                               0644, NULL, &(struct err){0});
+    else
+        (void)fleet_remove_file(OS_BOOT_WARNING_FILE, &(struct err){0});
+}
+
 static int run_round(struct daemon *d, struct err *e)
 {
     cleanup_fleet struct fleet f;
@@ -234,6 +263,7 @@ static int run_round(struct daemon *d, struct err *e)
         d->securing.next_ns = updater_secure(&u, &d->securing.failure) < 0
                                   ? clock_mono_ns(&clock_system) + FIRMWARE_PAUSE_NS
                                   : 0;
+    watch_next_boot(d, &u);
     r = fleet_load(&f, e);
     if (r == 0 && f.stage == STAGE_MEMBER)
         r = follow_rollout(d, &u, e);

@@ -3,7 +3,7 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/disk/disk.h"
-#include "fleet/update/updater.h"
+#include "fleet/update/sealing.h"
 
 struct options {
     bool json;
@@ -42,7 +42,10 @@ static int describe_self(struct fleet *f, struct json **ret, struct err *e)
     json_set_cstr(*ret, "other_release", json_cstr(&f->a, r == 0 ? other.name : ""));
     if (!u.running.generation)
         return 0;
-    const char *warning = "";
+    const char *warning = "", *boot_warning = sealing_warning(&u);
+    if (boot_warning)
+        json_set_cstr(*ret, "boot_warning", json_cstr(&f->a, boot_warning));
+    json_set_cstr(*ret, "planned_boots", json_i64(&f->a, sealing_count_planned(&u)));
     r = fleet_read_file(f, OS_DISK_WARNING_FILE, &warning, e);
     json_set_cstr(*ret, "generation", json_i64(&f->a, u.running.generation));
     json_set_cstr(*ret, "encrypted", json_bool(&f->a, access(OS_VOLUME_FILE, F_OK) == 0));
@@ -63,6 +66,12 @@ static void print_self(struct arena *a, const struct json *self)
         printf("Its data partition is encrypted%s, and the release has generation %" PRId64 ".\n",
                json_get_bool(self, "integrity", false) ? " with integrity protection" : "",
                json_get_i64(self, "generation", 0));
+    const int64_t planned = json_get_i64(self, "planned_boots", 0);
+    if (planned)
+        printf("Its key is also sealed for %" PRId64 " planned %s of Secure Boot.\n", planned,
+               planned == 1 ? "state" : "states");
+    if (json_get(self, "boot_warning"))
+        printf("Warning: %s\n", text_member(a, self, "boot_warning"));
     if (json_get(self, "warning"))
         printf("Warning: %s\n", text_member(a, self, "warning"));
     if (explanations[p.phase])

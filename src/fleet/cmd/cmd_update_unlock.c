@@ -30,7 +30,7 @@ static int write_line(struct fleet *f, const char *path, const char *text, struc
  * cannot give back. */
 static int seal(struct unlock *u, const char *path, struct err *e)
 {
-    return disk_seal(u->f, u->tpm, path, &u->secret, NULL, e)
+    return disk_seal(u->f, u->tpm, path, &u->secret, e)
                ?: disk_unseal(u->f, u->tpm, path, &(struct disk_secret){0}, e);
 }
 

@@ -95,6 +95,7 @@ extern const struct command command_update;
 extern const struct command command_update_build;
 extern const struct command command_update_daemon;
 extern const struct command command_update_disk;
+extern const struct command command_update_expect;
 extern const struct command command_update_install;
 extern const struct command command_update_keep;
 extern const struct command command_update_sign;

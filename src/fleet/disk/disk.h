@@ -73,6 +73,18 @@ struct disk_secret {
     bool converting;
 };
 
+/* Boots for which the key is sealed: those of one or two releases, with one value of PCR 7, or for
+ * new firmware with one of PCR 4. */
+struct disk_target {
+    unsigned pcr;
+    uint8_t value[SHA256_BYTES];
+    uint8_t releases[2][SHA256_BYTES]; /* Their values of PCR 11. */
+    size_t n_releases;
+};
+/* Three variables have eight states, each with two release keys. The rest is for new firmware, and
+ * for root's plans. */
+#define DISK_TARGETS_MAX 24
+
 #define DISK_NO_TPM "the firmware has found no TPM 2.0"
 
 /* Whether the firmware has given this boot a TPM. */
@@ -80,14 +92,19 @@ bool disk_boot_has_tpm(void);
 /* Stores the PCRs as the initrd finds them. The functions below use these values, because the
  * running system may extend a register. */
 int disk_save_pcrs(struct tpm *tpm, struct err *e);
+int disk_load_pcrs(struct tpm_pcrs *ret, struct err *e);
 /* Returns ERR_NOT_TRUSTED if a TPM has measured another release than that with this PCR 11. */
 int disk_check_release(const uint8_t pcr[SHA256_BYTES], struct err *e);
 /* Returns ERR_CONFIG unless the PCRs of this boot prove that a signed release runs. */
 int disk_check_boot(struct err *e);
-/* Stores the secret in the header at path, sealed for the running release, and for the release with
- * that value of PCR 11 unless it is NULL. All that was sealed earlier becomes useless. */
+/* Stores the secret in the header at path, sealed for the present boot. All that was sealed earlier
+ * becomes useless. */
 int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
-              const uint8_t *next_release, struct err *e);
+              struct err *e);
+/* Whether the data partition seems to have a sealed key for that boot. Only the TPM knows for sure.
+ */
+bool disk_has_key(struct fleet *f, unsigned pcr, const uint8_t value[SHA256_BYTES],
+                  const uint8_t release[SHA256_BYTES]);
 /* Has the TPM unseal the secret in the header at path. It works only before disk_measure has
  * extended the volume's PCR. */
 int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_secret *ret,
@@ -102,6 +119,6 @@ int disk_check_binding(struct tpm *tpm, const struct disk_key *key, bool *ret_bo
 /* Binds the TPM to the volume, until it is cleared. */
 int disk_bind(struct tpm *tpm, const struct disk_key *key, struct err *e);
 /* disk_seal and disk_bind for a machine that has booted with its volume. */
-int disk_reseal(struct fleet *f, const uint8_t *next_release, struct err *e);
+int disk_reseal(struct fleet *f, const struct disk_target *targets, size_t n, struct err *e);
 
 #endif

@@ -3,6 +3,7 @@
 #include "base/file.h"
 #include "fleet/disk/disk.h"
 #include "fleet/trust/prover.h"
+#include "fleet/trust/secure_boot.h"
 #include "fleet/update/release.h"
 #include "tpm/counter.h"
 
@@ -10,18 +11,21 @@
 #define COUNTER_INDEX 0x0164736b
 #define LABEL_INDEX   0x01766f6c
 
-#define PCR_SECURE_BOOT 7
 /* systemd-stub extends PCRs 12 and 13 by whatever it adds to a release, so the seal requires them
  * to be zero, and PCR 14 too. */
-#define PCRS_READ   (1U << PCR_SECURE_BOOT | 1U << PCR_KERNEL_IMAGE)
-#define PCRS_ADDED  (1U << 12 | 1U << 13)
-#define PCRS_SEALED (PCRS_READ | PCRS_ADDED | 1U << TPM_PCR_VOLUME)
+#define PCRS_READ  (1U << PCR_SECURE_BOOT | 1U << PCR_KERNEL_IMAGE)
+#define PCRS_ADDED (1U << 12 | 1U << 13)
+/* Each seal requires these PCRs, and also that of its disk_target. */
+#define PCRS_SEALED (1U << PCR_KERNEL_IMAGE | PCRS_ADDED | 1U << TPM_PCR_VOLUME)
+#define PCRS_SAVED  (PCRS_READ | PCRS_ADDED | 1U << PCR_FIRMWARE | 1U << PCR_BOOT_PROGRAMS)
 
 /* LUKS2 takes no token during a conversion, so the sealed keys lie behind its key slots. The copies
- * are written in turn, and a power cut spoils at most one. */
+ * are written in turn, and a power cut spoils at most one. Each target has its own blocks, and
+ * earlier releases read only those of the first. */
 #define SEALED_OFFSET (15 * DISK_MIB)
 #define SEALED_BYTES  4096
 #define SEALED_COPIES 2
+#define SEALED_BLOCKS ((size_t)SEALED_COPIES * DISK_TARGETS_MAX)
 
 #define SAVED_PCRS    DISK_FILE("pcrs")
 #define SECURE_BOOT   DISK_FILE("efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
@@ -35,14 +39,14 @@ bool disk_boot_has_tpm(void)
 int disk_save_pcrs(struct tpm *tpm, struct err *e)
 {
     struct tpm_pcrs pcrs;
-    int r = tpm_read_pcrs(tpm, PCRS_READ | PCRS_ADDED, &pcrs, e);
+    int r = tpm_read_pcrs(tpm, PCRS_SAVED, &pcrs, e);
 
     if (r == 0 && (r = file_write(AT_FDCWD, SAVED_PCRS, slice_of(&pcrs, sizeof pcrs), 0400)) < 0)
         return err_set(e, r, "write " SAVED_PCRS);
     return r;
 }
 
-static int load_pcrs(struct tpm_pcrs *ret, struct err *e)
+int disk_load_pcrs(struct tpm_pcrs *ret, struct err *e)
 {
     *ret = (struct tpm_pcrs){0};
     return disk_boot_has_tpm() ? disk_read(SAVED_PCRS, 0, ret, sizeof *ret, e)
@@ -55,7 +59,7 @@ int disk_check_release(const uint8_t pcr[SHA256_BYTES], struct err *e)
 
     if (!disk_boot_has_tpm())
         return 0;
-    const int r = load_pcrs(&pcrs, e);
+    const int r = disk_load_pcrs(&pcrs, e);
     if (r == 0 && memcmp(pcrs.value[PCR_KERNEL_IMAGE], pcr, SHA256_BYTES) != 0)
         return err_say(e, ERR_NOT_TRUSTED,
                        "the TPM has measured another release than the slot's manifest describes");
@@ -70,12 +74,13 @@ int disk_check_boot(struct err *e)
 
     if (r == -ENOENT || (r == 0 && variable[4] != 1))
         return err_say(e, ERR_CONFIG, "Secure Boot is off; enable it in the firmware's settings");
-    r = r ?: load_pcrs(&pcrs, e);
+    r = r ?: disk_load_pcrs(&pcrs, e);
     if (r == 0 && tpm_pcrs_measured(&pcrs) & PCRS_ADDED)
         return err_say(
             e, ERR_CONFIG,
             "the boot partition or the firmware has added a command line, credentials "
             "or extensions to the release; the partition must hold only EFI/BOOT/BOOTX64.EFI");
+    pcrs.mask = PCRS_READ | PCRS_ADDED;
     return r ?: tpm_pcrs_check_measured(&pcrs, PCRS_READ, e);
 }
 
@@ -88,10 +93,7 @@ static const char *hex_of(struct fleet *f, const struct tpm_state *state, unsign
 static int read_state(struct tpm_state *ret, struct err *e)
 {
     *ret = (struct tpm_state){.counter = COUNTER_INDEX};
-    const int r = disk_check_boot(e) ?: load_pcrs(&ret->pcrs, e);
-
-    ret->pcrs.mask = PCRS_SEALED;
-    return r;
+    return disk_check_boot(e) ?: disk_load_pcrs(&ret->pcrs, e);
 }
 
 static int seal_one(struct fleet *f, struct tpm *tpm, const struct tpm_state *state,
@@ -110,55 +112,136 @@ static int seal_one(struct fleet *f, struct tpm *tpm, const struct tpm_state *st
     return r;
 }
 
-int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
-              const uint8_t *next_release, struct err *e)
+static const char *member_for(unsigned pcr)
+{
+    assert(pcr == PCR_SECURE_BOOT || pcr == PCR_BOOT_PROGRAMS);
+    return pcr == PCR_SECURE_BOOT ? "pcr7" : "pcr4";
+}
+
+static uint64_t block_offset(size_t index)
+{
+    return SEALED_OFFSET + index * SEALED_BYTES;
+}
+
+/* Fills a block of zeros with the sealed keys for the target's releases. */
+static int seal_target(struct fleet *f, struct tpm *tpm, struct tpm_state *state,
+                       const struct disk_secret *secret, const struct disk_target *target,
+                       char block[SEALED_BYTES], struct err *e)
 {
     struct json *keys = json_obj(&f->a);
-    char block[SEALED_BYTES] = {0};
+    int r = 0;
+
+    state->pcrs.mask = PCRS_SEALED | 1U << target->pcr;
+    memcpy(state->pcrs.value[target->pcr], target->value, SHA256_BYTES);
+    for (size_t i = 0; r == 0 && i < target->n_releases; i++) {
+        memcpy(state->pcrs.value[PCR_KERNEL_IMAGE], target->releases[i], SHA256_BYTES);
+        r = tpm_pcrs_check_measured(&state->pcrs, 1U << target->pcr, e)
+                ?: seal_one(f, tpm, state, secret, keys, e);
+    }
+    struct json *all =
+        text_object(&f->a, member_for(target->pcr), hex_of(f, state, target->pcr), NULL);
+    json_set_cstr(all, "counter", json_i64(&f->a, (int64_t)state->counter_max));
+    json_set_cstr(all, "keys", keys);
+    const struct slice text = json_text(&f->a, all);
+    assert(text.n < SEALED_BYTES);
+    memcpy(block, text.p, text.n);
+    return r;
+}
+
+static int seal_targets(struct fleet *f, struct tpm *tpm, const char *path,
+                        const struct disk_secret *secret, const struct disk_target *targets,
+                        size_t n, struct err *e)
+{
+    cleanup_free char *blocks = xcalloc(SEALED_BLOCKS, SEALED_BYTES);
     struct tpm_state state;
     int r = read_state(&state, e) ?: tpm_counter_read(tpm, COUNTER_INDEX, &state.counter_max, e);
 
+    assert(n > 0 && n <= DISK_TARGETS_MAX && targets[0].pcr == PCR_SECURE_BOOT);
     /* The new sealed keys work both before and after the TPM's counter is incremented, and the old
      * ones only before. */
     state.counter_max++;
-    r = r ?: seal_one(f, tpm, &state, secret, keys, e);
-    if (r == 0 && next_release) {
-        memcpy(state.pcrs.value[PCR_KERNEL_IMAGE], next_release, SHA256_BYTES);
-        r = seal_one(f, tpm, &state, secret, keys, e);
-    }
-    struct json *all = text_object(&f->a, "pcr7", hex_of(f, &state, PCR_SECURE_BOOT), NULL);
-    json_set_cstr(all, "counter", json_i64(&f->a, (int64_t)state.counter_max));
-    json_set_cstr(all, "keys", keys);
-    const struct slice text = json_text(&f->a, all);
-    assert(text.n < sizeof block);
-    memcpy(block, text.p, text.n);
-    for (uint64_t i = 0; r == 0 && i < SEALED_COPIES; i++)
-        r = disk_write(path, SEALED_OFFSET + i * sizeof block, slice_of(block, sizeof block), e);
+    for (size_t i = 0; r == 0 && i < n; i++)
+        r = seal_target(f, tpm, &state, secret, &targets[i], blocks + i * SEALED_BYTES, e);
+    for (size_t copy = 0; copy < SEALED_COPIES; copy++)
+        for (size_t i = 0; r == 0 && i < n; i++)
+            r = disk_write(path, block_offset(i * SEALED_COPIES + copy),
+                           slice_of(blocks + i * SEALED_BYTES, SEALED_BYTES), e);
+    /* The blocks of former targets are erased, because they would look like keys that work. */
+    const size_t used = n * SEALED_COPIES;
+    memset(blocks, 0, n * SEALED_BYTES);
+    r = r
+            ?: disk_write(path, block_offset(used),
+                          slice_of(blocks, (SEALED_BLOCKS - used) * SEALED_BYTES), e);
     return r ?: tpm_counter_increment(tpm, COUNTER_INDEX, e);
+}
+
+int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
+              struct err *e)
+{
+    struct disk_target present = {PCR_SECURE_BOOT, .n_releases = 1};
+    struct tpm_pcrs pcrs;
+    const int r = disk_load_pcrs(&pcrs, e);
+
+    memcpy(present.value, pcrs.value[PCR_SECURE_BOOT], SHA256_BYTES);
+    memcpy(present.releases[0], pcrs.value[PCR_KERNEL_IMAGE], SHA256_BYTES);
+    return r ?: seal_targets(f, tpm, path, secret, &present, 1, e);
+}
+
+static int read_block(struct fleet *f, const char *path, size_t index, struct json **ret,
+                      struct err *e)
+{
+    char block[SEALED_BYTES];
+    const int r = disk_read(path, block_offset(index), block, sizeof block, e);
+
+    if (r < 0)
+        return r;
+    const char *text = text_copy(&f->a, slice_of(block, strnlen(block, sizeof block)));
+    if (json_parse_object(&f->a, slice_str(text), ret, e) < 0)
+        return err_say(e, ERR_NOT_TRUSTED, "the partition has no sealed key");
+    return 0;
+}
+
+/* Whether the block claims to have a key for these values of that PCR and of PCR 11. */
+static bool is_for(struct fleet *f, const struct json *block, const struct tpm_state *state,
+                   unsigned pcr)
+{
+    return slice_eq_str(json_get_str(block, member_for(pcr)), hex_of(f, state, pcr)) &&
+           json_get(json_get(block, "keys"), hex_of(f, state, PCR_KERNEL_IMAGE));
+}
+
+bool disk_has_key(struct fleet *f, unsigned pcr, const uint8_t value[SHA256_BYTES],
+                  const uint8_t release[SHA256_BYTES])
+{
+    struct tpm_state state = {0};
+    struct json *block = NULL;
+
+    memcpy(state.pcrs.value[pcr], value, SHA256_BYTES);
+    memcpy(state.pcrs.value[PCR_KERNEL_IMAGE], release, SHA256_BYTES);
+    for (size_t i = 0; i < SEALED_BLOCKS; i++)
+        if (read_block(f, DISK_DATA, i, &block, NULL) == 0 && is_for(f, block, &state, pcr))
+            return true;
+    return false;
 }
 
 /* Only the TPM decides whether the key is unsealed. The other checks here serve to explain a
  * refusal. */
-static int unseal_copy(struct fleet *f, struct tpm *tpm, struct slice text, struct tpm_state *state,
-                       struct disk_secret *ret, struct err *e)
+static int unseal_copy(struct fleet *f, struct tpm *tpm, const struct json *all, unsigned pcr,
+                       struct tpm_state *state, struct disk_secret *ret, struct err *e)
 {
     uint8_t bytes[TPM_SEAL_KEY_BYTES] = {0};
     struct tpm_sealed sealed;
-    struct json *all;
-
-    if (json_parse_object(&f->a, text, &all, e) < 0)
-        return err_say(e, ERR_NOT_TRUSTED, "the partition has no sealed key");
     const struct slice found =
         text_member_base64(&f->a, json_get(all, "keys"), hex_of(f, state, PCR_KERNEL_IMAGE));
     if (!found.n || found.n > sizeof sealed.p)
         return err_say(e, ERR_NOT_TRUSTED,
                        "the key is not sealed for this release, which was ended or never "
                        "installed here");
-    if (!slice_eq_str(json_get_str(all, "pcr7"), hex_of(f, state, PCR_SECURE_BOOT)))
+    if (!is_for(f, all, state, pcr))
         return err_say(e, ERR_NOT_TRUSTED,
                        "the firmware's Secure Boot keys have changed, or this is another machine");
     sealed.n = found.n;
     memcpy(sealed.p, found.p, found.n);
+    state->pcrs.mask = PCRS_SEALED | 1U << pcr;
     state->counter_max = (uint64_t)json_get_i64(all, "counter", 0);
     const int r = tpm_unseal(tpm, &sealed, state, bytes, e);
     memcpy(ret->key.bytes, bytes, DISK_KEY_BYTES);
@@ -170,16 +253,24 @@ static int unseal_copy(struct fleet *f, struct tpm *tpm, struct slice text, stru
 int disk_unseal(struct fleet *f, struct tpm *tpm, const char *path, struct disk_secret *ret,
                 struct err *e)
 {
-    char block[SEALED_BYTES];
     struct tpm_state state;
     int r = read_state(&state, e);
 
     if (r < 0)
         return r;
-    for (uint64_t i = 0; i < SEALED_COPIES; i++) {
-        r = disk_read(path, SEALED_OFFSET + i * sizeof block, block, sizeof block, e)
-                ?: unseal_copy(f, tpm, slice_of(block, strnlen(block, sizeof block)), &state, ret,
-                               e);
+    for (size_t i = 0; i < SEALED_BLOCKS; i++) {
+        /* The first target explains a refusal, unless a later one is for this boot. */
+        const bool is_first = i < SEALED_COPIES;
+        struct json *block = NULL;
+        const int readable = read_block(f, path, i, &block, is_first ? e : NULL);
+        if (readable < 0) {
+            r = is_first ? readable : r;
+            continue;
+        }
+        const unsigned pcr =
+            json_get(block, member_for(PCR_BOOT_PROGRAMS)) ? PCR_BOOT_PROGRAMS : PCR_SECURE_BOOT;
+        if (is_first || is_for(f, block, &state, pcr))
+            r = unseal_copy(f, tpm, block, pcr, &state, ret, e);
         if (r == 0)
             break;
     }
@@ -223,7 +314,7 @@ int disk_bind(struct tpm *tpm, const struct disk_key *key, struct err *e)
     return r < 0 || bound ? r : tpm_label_define(tpm, LABEL_INDEX, label, e);
 }
 
-int disk_reseal(struct fleet *f, const uint8_t *next_release, struct err *e)
+int disk_reseal(struct fleet *f, const struct disk_target *targets, size_t n, struct err *e)
 {
     cleanup_tpm struct tpm *tpm = NULL;
     struct disk_secret secret = {0};
@@ -233,7 +324,7 @@ int disk_reseal(struct fleet *f, const uint8_t *next_release, struct err *e)
     if (r == 0 && !disk_key_parse(slice_of(text, sizeof text), &secret.key))
         r = err_say(e, ERR_CONFIG, OS_RECOVERY_KEY_FILE " is damaged");
     r = r ?: disk_check_boot(e) ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
-    r = r ?: disk_bind(tpm, &secret.key, e) ?: disk_seal(f, tpm, DISK_DATA, &secret, next_release, e);
+    r = r ?: disk_bind(tpm, &secret.key, e) ?: seal_targets(f, tpm, DISK_DATA, &secret, targets, n, e);
     explicit_bzero(text, sizeof text);
     explicit_bzero(&secret, sizeof secret);
     return r < 0 ? err_wrap(e, r, "the data partition's key cannot be sealed") : 0;

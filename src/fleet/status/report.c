@@ -389,17 +389,24 @@ static void observe_services(struct fleet *f, struct facts *facts)
     facts->now_s = fleet_now_s();
 }
 
+static void add_warning(struct fleet *f, struct json *report, const char *key, const char *path)
+{
+    struct err e = {0};
+    const char *text;
+    const int r = fleet_read_file(f, path, &text, &e);
+
+    if (r != -ENOENT)
+        json_set_cstr(report, key,
+                      r < 0 ? json_fmt(&f->a, "%s", e.msg)
+                            : json_str(&f->a, slice_trim(slice_str(text), "\n")));
+}
+
 static void add_os(struct fleet *f, struct json *report)
 {
     struct json *hiding = overlay_report(f);
-    struct err e = {0};
-    const char *text;
-    const int r = fleet_read_file(f, OS_DISK_WARNING_FILE, &text, &e);
 
-    if (r != -ENOENT)
-        json_set_cstr(report, "disk_warning",
-                      r < 0 ? json_fmt(&f->a, "%s", e.msg)
-                            : json_str(&f->a, slice_trim(slice_str(text), "\n")));
+    add_warning(f, report, "disk_warning", OS_DISK_WARNING_FILE);
+    add_warning(f, report, "boot_warning", OS_BOOT_WARNING_FILE);
     if (hiding)
         json_set_cstr(report, "hiding", hiding);
     recovery_key_report(f, report);

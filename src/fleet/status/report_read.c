@@ -245,6 +245,7 @@ const struct machine_report *report_read(struct arena *a, enum role role, const 
                                  .refused_routes = text(rd, json, "refused_routes"),
                                  .warning = text(rd, json, "warning"),
                                  .disk_warning = text(rd, json, "disk_warning"),
+                                 .boot_warning = text(rd, json, "boot_warning"),
                                  .apps_error = text(rd, json, "apps_error"),
                                  .recovery_key_problem = text(rd, json, "recovery_key_problem"),
                                  .time_s = integer(rd, json, "time_s"),

@@ -35,7 +35,7 @@ struct machine_report {
     const char *machine_id, *pod_subnet, *kubernetes;
     const char *agent_problem, *attestation_problem, *webhook_problem, *floating_problem;
     const char *refused_routes;
-    const char *warning, *disk_warning, *apps_error, *recovery_key_problem;
+    const char *warning, *disk_warning, *boot_warning, *apps_error, *recovery_key_problem;
     int64_t time_s, pods;
     bool has_pods, has_recovery_key, recovery_key_deposited, attestation_refused, reboot_planned;
     /* These are arrays of strings that end with a NUL. */

@@ -46,14 +46,19 @@ static void judge_hiding_files(struct judge *j, struct json *row, const struct r
                   "has changed too much in /etc to compare it all with its release", "");
 }
 
+static void add_warning(struct judge *j, struct json *row, const struct report *r, const char *key,
+                        const char *warning)
+{
+    if (!warning)
+        return;
+    set_text(j, row, key, warning);
+    judge_add(j, j->notes, r->machine, warning, "");
+}
+
 void judge_os(struct judge *j, struct json *row, const struct report *r)
 {
-    const char *warning = r->content->disk_warning;
-
-    if (warning) {
-        set_text(j, row, "disk_warning", warning);
-        judge_add(j, j->notes, r->machine, warning, "");
-    }
+    add_warning(j, row, r, "disk_warning", r->content->disk_warning);
+    add_warning(j, row, r, "boot_warning", r->content->boot_warning);
     judge_recovery_key(j, row, r);
     judge_hiding_files(j, row, r);
 }

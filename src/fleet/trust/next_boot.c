@@ -1,7 +1,9 @@
 #include "fleet/trust/next_boot.h"
 
+#include "base/clock.h"
 #include "base/file.h"
 #include "fleet/client/api.h"
+#include "fleet/trust/os_files.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/trust/trust.h"
 #include "fleet/update/admission.h"
@@ -10,6 +12,10 @@
 /* The size limit of a file in /boot. An initrd with all drivers and their firmware has some 200
  * MB. */
 #define BOOT_FILE_MAX ((size_t)1024 * 1024 * 1024)
+#define EFIVARS_DIR   "/sys/firmware/efi/efivars"
+/* A file of efivarfs begins with the variable's attributes. */
+#define ATTRIBUTES_BYTES       ((size_t)4)
+#define NEW_FIRMWARE_DEFAULT_S (INT64_C(24) * 3600)
 
 struct files {
     const char *dir;
@@ -47,6 +53,93 @@ static int forecast_own(struct fleet *f, const struct claim *own, struct forecas
 
     return policy_file_read_log(f, NULL, TPM_EVENTLOG_FILE, &log, e)
                ?: next_boot_forecast(f, BOOT_DIR, &log, &own->pcrs, ret, e);
+}
+
+static int read_bytes(struct fleet *f, const char *path, struct slice *ret, struct err *e)
+{
+    cleanup_buf struct buf file = {.max = SECURE_BOOT_VARIABLE_MAX};
+    const int r = file_read(AT_FDCWD, path, &file);
+
+    *ret = slice_of(text_copy(&f->a, buf_slice(&file)), file.n);
+    return r < 0 ? err_set(e, r, "read %s", path) : 0;
+}
+
+int next_boot_read_updates(struct fleet *f, char *const paths[EFI_UPDATABLE], bool replace,
+                           struct secure_boot_updates *ret, struct err *e)
+{
+    bool has_file = false;
+
+    *ret = (struct secure_boot_updates){.replace = replace};
+    for (enum secure_boot_variable v = 0; v < EFI_UPDATABLE; v++) {
+        struct slice file;
+        if (!paths[v])
+            continue;
+        has_file = true;
+        if (read_bytes(f, paths[v], &file, e) < 0)
+            return e->code;
+        if (secure_boot_read_update(file, &ret->lists[v], e) < 0)
+            return err_wrap(e, ERR_MALFORMED, "%s", paths[v]);
+    }
+    return replace && !has_file ? err_say(e, ERR_USAGE, "--replace needs --kek, --db or --dbx") : 0;
+}
+
+int64_t next_boot_firmware_end_s(uint64_t within_ns)
+{
+    return fleet_now_s() + (within_ns ? (int64_t)(within_ns / NS_PER_S) : NEW_FIRMWARE_DEFAULT_S);
+}
+
+/* The firmware measures a missing variable as empty. SecureBoot is missing only if efivarfs is. */
+static int read_variable(struct fleet *f, enum secure_boot_variable v, struct slice *ret,
+                         struct err *e)
+{
+    const char *dir = access(OS_RUN_DIR, F_OK) == 0 ? OS_RUN_DIR "/efivars" : EFIVARS_DIR;
+    const int r =
+        read_bytes(f, text_fmt(&f->a, "%s/%s", dir, secure_boot_file_name(&f->a, v)), ret, e);
+
+    *ret = slice_skip(*ret, MIN(ret->n, ATTRIBUTES_BYTES));
+    return r == -ENOENT && v != EFI_SECURE_BOOT ? 0 : r;
+}
+
+int next_boot_secure_boot(struct fleet *f, const uint8_t present[SHA256_BYTES],
+                          struct secure_boot *ret, struct err *e)
+{
+    struct tpm_eventlog log;
+    int r = policy_file_read_log(f, NULL, TPM_EVENTLOG_FILE, &log, e)
+                ?: secure_boot_read(&log, present, ret, e);
+
+    for (enum secure_boot_variable v = 0; r == 0 && v < EFI_VARIABLES; v++) {
+        struct slice value;
+        if (ret->variables[v].found)
+            r = read_variable(f, v, &value, e) ?: secure_boot_set(&f->a, ret, v, value, e);
+    }
+    if (r != 0)
+        return err_wrap(e, ERR_NOT_FOUND, "the next PCR 7 cannot be predicted");
+    return memcmp(ret->pcr, present, SHA256_BYTES) == 0
+               ? 0
+               : secure_boot_verify(&f->a, ret, SLICE_EMPTY, e);
+}
+
+int next_boot_events(struct fleet *f, struct json **ret, struct err *e)
+{
+    struct tpm_eventlog log;
+    const int r = policy_file_read_log(f, NULL, TPM_EVENTLOG_FILE, &log, e);
+
+    *ret = json_obj(&f->a);
+    if (r == 0)
+        json_set_cstr(*ret, "events", secure_boot_log_json(&f->a, &log));
+    return r;
+}
+
+int next_boot_ask_events(struct fleet *f, const struct machine *m, const uint8_t pcr[SHA256_BYTES],
+                         struct secure_boot *ret, struct err *e)
+{
+    struct json *response = NULL;
+    const int r = api_call_large(f, m, NEXT_BOOT_EVENTS_ROUTE, NULL, API_TIMEOUT_MS, &response, e);
+
+    if (r != 0)
+        return r == ERR_UNIMPLEMENTED ? err_say(e, r, "its stead is too old: upgrade it") : r;
+    const struct tpm_eventlog log = secure_boot_log_read(&f->a, json_get(response, "events"));
+    return secure_boot_read(&log, pcr, ret, e);
 }
 
 static struct slice subject_of(struct arena *a, const struct json *forecast)
@@ -97,6 +190,19 @@ int next_boot_judge(struct fleet *f, const struct claim *claim, struct err *e)
                ?: tpm_policy_match(&policy, claim->ek_hash, &claim->pcrs, fleet_now_s(), &entry, e);
 }
 
+/* Puts the next PCR 7 into pcrs, and returns whether it is another one. */
+static bool apply_new_keys(struct fleet *f, struct tpm_pcrs *pcrs)
+{
+    uint8_t *value = pcrs->value[PCR_SECURE_BOOT];
+    struct secure_boot next;
+
+    if (next_boot_secure_boot(f, value, &next, &(struct err){0}) < 0 ||
+        memcmp(value, next.pcr, SHA256_BYTES) == 0)
+        return false;
+    memcpy(value, next.pcr, SHA256_BYTES);
+    return true;
+}
+
 int next_boot_check(struct fleet *f, struct err *e)
 {
     struct forecast next = {0};
@@ -111,12 +217,21 @@ int next_boot_check(struct fleet *f, struct err *e)
      * needs, and only a reboot shows what cannot be predicted. */
     if (r < 0)
         fprintf(stderr, "Warning: the policy may refuse the next boot: %s.\n", e->msg);
-    if (r < 0 || !tpm_pcrs_differing(&next.pcrs, &claim.pcrs))
+    if (r < 0)
         return 0;
-    claim.pcrs = forecast_apply(&next, &claim.pcrs);
+    const bool has_new_files = tpm_pcrs_differing(&next.pcrs, &claim.pcrs);
+    const bool has_new_keys = apply_new_keys(f, &claim.pcrs);
+    if (!has_new_files && !has_new_keys)
+        return 0;
+    if (has_new_files)
+        claim.pcrs = forecast_apply(&next, &claim.pcrs);
     r = f->self.role == ROLE_SERVER
             ? next_boot_judge(f, &claim, e)
             : api_call_servers(f, NEXT_BOOT_CHECK_ROUTE, claim_json(&f->a, &claim), NULL, e);
+    if (r == ERR_PERMISSION_DENIED && has_new_keys)
+        return err_say(e, r,
+                       "the policy lacks this machine's next boot, with changed keys of Secure "
+                       "Boot: if you have changed them, " NEXT_BOOT_KEYS_ADVICE);
     if (r == ERR_PERMISSION_DENIED)
         return err_say(e, r,
                        "the policy lacks this machine's next boot, with %s: type 'stead trust "

@@ -1,6 +1,7 @@
 #include "fleet/trust/policy_file.h"
 
 #include "base/file.h"
+#include "base/hex.h"
 #include "base/rfc3339.h"
 #include "crypto/x509/read.h"
 #include "fleet/pki/cert.h"
@@ -152,6 +153,18 @@ void policy_file_summarize(const struct tpm_policy *p)
         if (release->is_private)
             printf("; private entries: %zu", n);
         puts("");
+    }
+    for (size_t i = 0; i < p->n_pcr7_changes; i++) {
+        char from[2 * SHA256_BYTES], to[2 * SHA256_BYTES];
+        hex_encode(p->pcr7_changes[i].from, SHA256_BYTES, from);
+        hex_encode(p->pcr7_changes[i].to, SHA256_BYTES, to);
+        printf("  PCR 7 may change from %.12s to %.12s\n", from, to);
+    }
+    for (size_t i = 0; i < p->n_new_firmware; i++) {
+        char end[RFC3339_CHARS];
+        rfc3339_write_seconds(p->new_firmware[i].not_after_s, end);
+        printf("  the disk of %s may unlock with any firmware once, until %s\n",
+               p->new_firmware[i].machine, end);
     }
     for (size_t i = 0; i < p->n_images; i++)
         printf("  images '%s': %s\n", p->images[i].name,

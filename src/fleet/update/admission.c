@@ -14,7 +14,8 @@
 #define UNPREDICTABLE_PCRS (BIT(1) | BIT(5))
 /* Only this many entries for GRUB keep their events, which take some 20 KB for each boot, and only
  * explain a refusal. */
-#define GRUB_LOGS_MAX 8
+#define GRUB_LOGS_MAX   8
+#define AUTHORITY_EVENT "EV_EFI_VARIABLE_AUTHORITY db"
 
 static bool is_same(const uint8_t a[SHA256_BYTES], const uint8_t b[SHA256_BYTES])
 {
@@ -46,14 +47,27 @@ static bool has_ended(const struct tpm_release *entry, int64_t now_s)
     return entry->not_after_s && now_s > entry->not_after_s;
 }
 
+static const uint8_t *keys_of(const struct tpm_release *entry)
+{
+    return entry->pcrs.value[PCR_SECURE_BOOT];
+}
+
 static bool has_successor(const struct tpm_policy *p, const struct tpm_release *last,
                           const struct release_measurements *next, int64_t now_s)
 {
     for (const struct tpm_release *entry = p->releases; entry < p->releases + p->n_releases;
-         entry++)
-        if (describes(entry, next) && !has_ended(entry, now_s) &&
-            !(tpm_pcrs_differing(&entry->pcrs, &last->pcrs) & ~(CHANGING_PCRS | OMITTED_PCRS)))
+         entry++) {
+        if (!describes(entry, next) || has_ended(entry, now_s))
+            continue;
+        const uint32_t differing =
+            tpm_pcrs_differing(&entry->pcrs, &last->pcrs) & ~(CHANGING_PCRS | OMITTED_PCRS);
+        if (!differing)
             return true;
+        /* A release with another key has another PCR 7. */
+        if (differing == BIT(PCR_SECURE_BOOT) &&
+            secure_boot_has_change(p, keys_of(last), keys_of(entry)))
+            return true;
+    }
     return false;
 }
 
@@ -78,11 +92,11 @@ int admission_check(const struct tpm_policy *p, const char *name,
     return r;
 }
 
-static void replay_programs(const struct tpm_release *entry, uint8_t out[SHA256_BYTES])
+static void replay(const struct tpm_release *entry, unsigned pcr, uint8_t out[SHA256_BYTES])
 {
     memset(out, 0, SHA256_BYTES);
     for (size_t i = 0; i < entry->n_events; i++)
-        if (entry->events[i].pcr == PCR_BOOT_PROGRAMS)
+        if (entry->events[i].pcr == pcr)
             tpm_pcr_extend(out, entry->events[i].digest);
 }
 
@@ -95,7 +109,7 @@ static int check_predictable(const struct tpm_release *entry, struct err *e)
                        "the entry '%s' has PCR 1 or 5, whose next values are unknown: delete it, "
                        "and type 'stead trust learn' with other --pcrs",
                        entry->name);
-    replay_programs(entry, replayed);
+    replay(entry, PCR_BOOT_PROGRAMS, replayed);
     if (entry->pcrs.mask & BIT(PCR_BOOT_PROGRAMS) &&
         !is_same(replayed, entry->pcrs.value[PCR_BOOT_PROGRAMS]))
         return err_say(e, ERR_CONFIG,
@@ -124,9 +138,48 @@ static struct tpm_release derive(struct arena *a, const struct tpm_release *entr
     }
     for (size_t i = 0; r.pcrs.mask & BIT(PCR_KERNEL_IMAGE) && i < next->n_events; i++)
         r.events[r.n_events++] = next->events[i];
-    replay_programs(&r, r.pcrs.value[PCR_BOOT_PROGRAMS]);
+    replay(&r, PCR_BOOT_PROGRAMS, r.pcrs.value[PCR_BOOT_PROGRAMS]);
     memcpy(r.pcrs.value[PCR_KERNEL_IMAGE], next->measurements.pcr, SHA256_BYTES);
     return r;
+}
+
+/* Replaces the event in which the firmware has verified the release, which is the last such one. */
+static int change_authority(struct tpm_release *entry, const char *name, const uint8_t *authority,
+                            struct err *e)
+{
+    struct tpm_measurement *found = NULL;
+    uint8_t replayed[SHA256_BYTES];
+
+    if (!authority || !(entry->pcrs.mask & BIT(PCR_SECURE_BOOT)))
+        return 0;
+    replay(entry, PCR_SECURE_BOOT, replayed);
+    if (!is_same(replayed, keys_of(entry)))
+        return err_say(e, ERR_CONFIG,
+                       "the events of the entry '%s' do not give its PCR 7: delete it, and type "
+                       "'stead trust learn' where the firmware's event log can be read",
+                       name);
+    for (size_t i = 0; i < entry->n_events; i++)
+        if (entry->events[i].pcr == PCR_SECURE_BOOT &&
+            strcmp(entry->events[i].description, AUTHORITY_EVENT) == 0)
+            found = &entry->events[i];
+    /* Without Secure Boot there is no such event. */
+    if (found)
+        memcpy(found->digest, authority, SHA256_BYTES);
+    replay(entry, PCR_SECURE_BOOT, entry->pcrs.value[PCR_SECURE_BOOT]);
+    return 0;
+}
+
+/* Adds the changes to the new key, and repeats under it each change that is planned under the old
+ * one. So a machine may get the release before or after its other updates. */
+static void add_key_changes(struct arena *a, struct tpm_policy *p,
+                            const struct tpm_policy_change *keys, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        secure_boot_add_change(a, p, keys[i].from, keys[i].to);
+        for (size_t k = 0; k < n; k++)
+            if (secure_boot_has_change(p, keys[i].from, keys[k].from))
+                secure_boot_add_change(a, p, keys[i].to, keys[k].to);
+    }
 }
 
 static const struct tpm_release *find(const struct tpm_release *entries, size_t n,
@@ -280,12 +333,14 @@ int admission_review(const struct tpm_policy *p, const struct tpm_release *entry
 }
 
 int admission_add(struct arena *a, struct tpm_policy *p, const struct release *last,
-                  const struct release *next, int64_t now_s, struct err *e)
+                  const struct release *next, const uint8_t *authority, int64_t now_s,
+                  struct err *e)
 {
     struct tpm_release *all = arena_alloc(a, (2 * p->n_releases + 1) * sizeof *all);
+    struct tpm_policy_change *keys = arena_alloc(a, (p->n_releases + 1) * sizeof *keys);
     size_t n = p->n_releases, found = 0, ended = 0;
 
-    assert(all);
+    assert(all && keys);
     for (size_t i = 0; i < p->n_releases; i++)
         all[i] = p->releases[i];
     for (const struct tpm_release *entry = all; entry < all + p->n_releases; entry++) {
@@ -300,8 +355,11 @@ int admission_add(struct arena *a, struct tpm_policy *p, const struct release *l
         }
         if (tpm_release_check_measured(entry, e) < 0 || check_predictable(entry, e) < 0)
             return ERR_CONFIG;
-        found++;
         all[n] = derive(a, entry, last, next);
+        if (change_authority(&all[n], entry->name, authority, e) < 0)
+            return ERR_CONFIG;
+        memcpy(keys[found].from, keys_of(entry), SHA256_BYTES);
+        memcpy(keys[found++].to, keys_of(&all[n]), SHA256_BYTES);
         const struct tpm_release *listed = find(all, n, &all[n].pcrs);
         const struct tpm_release *end = listed ?: find_end(p, &all[n], &all[n].pcrs, entry);
         if (end && has_ended(end, now_s))
@@ -316,6 +374,8 @@ int admission_add(struct arena *a, struct tpm_policy *p, const struct release *l
                        "no entry of the policy has PCR 4 or 11 of the release '%s': type 'stead "
                        "trust learn' on a machine that runs it",
                        last->name);
+    if (authority)
+        add_key_changes(a, p, keys, found);
     const size_t added = n - p->n_releases;
     p->releases = all;
     p->n_releases = n;
@@ -406,4 +466,69 @@ int admission_add_forecast(struct tpm_policy *p, const struct claim *present, en
     remove_outdated(p, present, &boot);
     admission_insert(p, added, owner);
     return 1;
+}
+
+/* The entry keeps its not_after, and its events if they are those of that boot. */
+static struct tpm_release with_keys(struct arena *a, struct tpm_release entry,
+                                    const struct secure_boot *boot)
+{
+    struct tpm_measurement *events = arena_alloc(a, (entry.n_events + 1) * sizeof *events);
+    size_t next = 0;
+
+    assert(events);
+    for (size_t i = 0; i < entry.n_events; i++) {
+        events[i] = entry.events[i];
+        if (events[i].pcr == PCR_SECURE_BOOT && next < boot->n_events)
+            memcpy(events[i].digest, boot->digests[next++], SHA256_BYTES);
+    }
+    entry.events = events;
+    entry.signature = SLICE_EMPTY;
+    memcpy(entry.pcrs.value[PCR_SECURE_BOOT], boot->pcr, SHA256_BYTES);
+    return entry;
+}
+
+static bool has_entry(const struct tpm_policy *p, const struct tpm_release *wanted)
+{
+    for (const struct tpm_release *entry = p->releases; entry < p->releases + p->n_releases;
+         entry++) {
+        const bool applies =
+            tpm_release_holds_for(entry, wanted->is_private ? wanted->owner : NULL);
+        if (applies && find(entry, 1, &wanted->pcrs))
+            return true;
+    }
+    return false;
+}
+
+size_t admission_add_plan(struct arena *a, struct tpm_policy *p,
+                          const struct secure_boot plan[SECURE_BOOT_STEPS], int64_t now_s)
+{
+    const struct tpm_policy before = *p;
+
+    for (const struct secure_boot *boot = plan + 1; boot < plan + SECURE_BOOT_STEPS; boot++) {
+        admission_reserve(a, p, before.n_releases);
+        for (size_t i = 0; i < before.n_releases; i++) {
+            const struct tpm_release *entry = &before.releases[i];
+            const bool has_keys =
+                entry->pcrs.mask & BIT(PCR_SECURE_BOOT) && is_same(keys_of(entry), plan->pcr);
+            if (!has_keys || has_ended(entry, now_s))
+                continue;
+            const struct tpm_release added = with_keys(a, *entry, boot);
+            if (!has_entry(p, &added))
+                admission_insert(p, added, NULL);
+        }
+    }
+    return p->n_releases - before.n_releases + secure_boot_add_plan(a, p, plan);
+}
+
+bool admission_has_boot(const struct tpm_policy *p, const uint8_t *keys, const uint8_t *release,
+                        int64_t now_s)
+{
+    struct tpm_pcrs boot = {BIT(PCR_SECURE_BOOT) | BIT(PCR_KERNEL_IMAGE)};
+
+    memcpy(boot.value[PCR_SECURE_BOOT], keys, SHA256_BYTES);
+    memcpy(boot.value[PCR_KERNEL_IMAGE], release, SHA256_BYTES);
+    for (size_t i = 0; i < p->n_releases; i++)
+        if (!has_ended(&p->releases[i], now_s) && overlap(&p->releases[i].pcrs, &boot))
+            return true;
+    return false;
 }

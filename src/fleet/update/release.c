@@ -72,6 +72,9 @@ int release_read(struct arena *a, struct slice text, struct release *ret, struct
     r.generation = json_get(obj, "generation") ? json_get_i64(obj, "generation", -1) : 0;
     if (r.generation < 0)
         return err_say(e, ERR_MALFORMED, "its generation is damaged");
+    r.certificate = text_member_base64(a, obj, "certificate");
+    if (json_get(obj, "certificate") && !r.certificate.n)
+        return err_say(e, ERR_MALFORMED, "its certificate is damaged");
     if (!read_images(obj, &r))
         return err_say(e, ERR_MALFORMED, "the size or checksum of an image is missing or damaged");
     if (!release_read_digest(obj, "image_sha256", r.measurements.image) ||

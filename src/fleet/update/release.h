@@ -20,6 +20,7 @@
 /* The first block of an image is written last, so an image has at least one. */
 #define RELEASE_BLOCK_BYTES 4096
 
+#define PCR_FIRMWARE      0
 #define PCR_BOOT_PROGRAMS 4 /* The firmware extends this PCR by each program that it starts. */
 /* systemd-stub extends this PCR by the parts of a unified kernel image. */
 #define PCR_KERNEL_IMAGE 11
@@ -44,6 +45,8 @@ struct release {
         uint8_t sha256[SHA256_BYTES];
     } images[IMAGES];
     struct release_measurements measurements;
+    /* The certificate under which the kernel image is signed, in DER. Older manifests have none. */
+    struct slice certificate;
     uint8_t kernel[SHA256_BYTES];   /* The kernel within the image, where the firmware loads it. */
     struct tpm_measurement *events; /* The events that extend PCR_KERNEL_IMAGE, in their order. */
     size_t n_events;

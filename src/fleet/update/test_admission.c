@@ -73,8 +73,8 @@ static void the_next_release_fits_before_it_has_booted(void **state)
         struct tpm_policy p = {.releases = entries, .n_releases = ARRAY_LEN(entries)};
         struct err e = {0};
         assert_false(covers(&p, "1", &two.measurements, 0));
-        assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), 2);
-        assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), 0);
+        assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), 2);
+        assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), 0);
         assert_true(fits(&p, "x", "2") && fits(&p, "y", "2") && fits(&p, "x", "1"));
         assert_false(fits(&p, "z", "2") || fits(&p, "x", "3"));
         assert_true(covers(&p, "1", &two.measurements, 0));
@@ -83,9 +83,37 @@ static void the_next_release_fits_before_it_has_booted(void **state)
         assert_false(covers(&p, "unknown", &two.measurements, 0));
         assert_false(p.releases[p.n_releases - 1].pcrs.mask & BIT(TPM_PCR_VOLUME));
         /* The entry of the next release can be computed from an entry that was computed itself. */
-        assert_int_equal(admission_add(&arena, &p, &two, &three, 100, &e), 2);
+        assert_int_equal(admission_add(&arena, &p, &two, &three, NULL, 100, &e), 2);
         assert_true(fits(&p, "y", "3"));
     }
+}
+
+static void a_release_with_another_key_gets_another_pcr_7(void **state)
+{
+    const struct release one = named("1"), two = named("2");
+    struct tpm_release entry = boot("x", "1", USUAL);
+    struct tpm_policy p = {.releases = &entry, .n_releases = 1};
+    const uint8_t authority[SHA256_BYTES] = {1}, *old = entry.pcrs.value[7];
+    uint8_t next[SHA256_BYTES] = {0};
+    struct err e = {0};
+
+    assert_int_equal(entry.events[1].pcr, 7);
+    entry.events[1].description = "EV_EFI_VARIABLE_AUTHORITY db";
+    tpm_pcr_extend(next, authority);
+    assert_int_equal(admission_add(&arena, &p, &one, &two, authority, 100, &e), 1);
+    assert_true(covers(&p, "1", &two.measurements, 100));
+    assert_true(admission_has_boot(&p, next, two.measurements.pcr, 100));
+    assert_false(admission_has_boot(&p, next, one.measurements.pcr, 100));
+    assert_false(admission_has_boot(&p, old, two.measurements.pcr, 100));
+    /* The way back needs a change of its own, which replaces the one that leads here. */
+    assert_false(covers(&p, "2", &one.measurements, 100));
+    assert_true(secure_boot_add_change(&arena, &p, next, old));
+    assert_true(covers(&p, "2", &one.measurements, 100));
+    assert_false(covers(&p, "1", &two.measurements, 100));
+    p.releases[1].not_after_s = 99;
+    assert_false(admission_has_boot(&p, next, two.measurements.pcr, 100));
+    p.releases[0].events[1].digest[0]++;
+    assert_int_equal(admission_add(&arena, &p, &one, &two, authority, 1, &e), ERR_CONFIG);
 }
 
 static void one_model_without_the_release_is_not_covered(void **state)
@@ -110,17 +138,17 @@ static void an_entry_that_has_ended_gets_no_successor_but_can_be_left(void **sta
     struct err e = {0};
 
     entries[1].not_after_s = 99;
-    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), 1);
+    assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), 1);
     assert_false(fits(&p, "old firmware", "2"));
     assert_true(covers(&p, "1", &two.measurements, 100));
     p.releases[1].name = "0";
     p.releases[0].not_after_s = 99;
     assert_true(covers(&p, "1", &two.measurements, 100));
-    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
+    assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), ERR_CONFIG);
     assert_non_null(strstr(e.msg, "'1' has expired"));
     p.releases[0].not_after_s = 0;
     p.releases[2].not_after_s = 99;
-    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
+    assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), ERR_CONFIG);
     assert_non_null(strstr(e.msg, "'2' has expired"));
 }
 
@@ -155,7 +183,7 @@ static void what_cannot_be_computed_is_refused(void **state)
         struct err e = {0};
         if (cases[i].without_events)
             entry.n_events = 0;
-        assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
+        assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), ERR_CONFIG);
         assert_non_null(strstr(e.msg, cases[i].message));
         assert_int_equal(p.n_releases, 1);
     }
@@ -210,8 +238,8 @@ static void admitting_never_outlasts_the_end_of_a_learned_entry(void **state)
 
     entries[1].name = "learned";
     entries[1].not_after_s = 99;
-    assert_int_equal(admission_add(&arena, &p, &one, &two, 100, &e), ERR_CONFIG);
-    assert_int_equal(admission_add(&arena, &p, &one, &two, 99, &e), 1);
+    assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 100, &e), ERR_CONFIG);
+    assert_int_equal(admission_add(&arena, &p, &one, &two, NULL, 99, &e), 1);
     assert_int_equal(admission_review(&p, &p.releases[2], &e), 0);
     p.releases[2].not_after_s++;
     assert_int_equal(admission_review(&p, &p.releases[2], &e), ERR_CONFIG);
@@ -282,6 +310,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_forecast_changes_only_what_its_machine_may),
         cmocka_unit_test(the_next_release_fits_before_it_has_booted),
+        cmocka_unit_test(a_release_with_another_key_gets_another_pcr_7),
         cmocka_unit_test(one_model_without_the_release_is_not_covered),
         cmocka_unit_test(an_entry_that_has_ended_gets_no_successor_but_can_be_left),
         cmocka_unit_test(a_policy_that_ignores_the_kernel_covers_every_release),

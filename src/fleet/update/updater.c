@@ -6,6 +6,7 @@
 #include "fleet/machine/reboots.h"
 #include "fleet/update/firmware.h"
 #include "fleet/update/release_source.h"
+#include "fleet/update/sealing.h"
 
 #define FORMAT_VERSION 1
 #define ARMED_FILE     "armed"
@@ -185,7 +186,7 @@ int updater_fetch_manifest(const struct updater *u, const char *source, char *co
     return release_source_manifest(u->f, source, &keys, ret, e);
 }
 
-static bool is_encrypted(const struct updater *u)
+bool updater_is_encrypted(const struct updater *u)
 {
     return u->running.generation && (access(OS_VOLUME_FILE, F_OK) == 0 || errno != ENOENT);
 }
@@ -195,8 +196,8 @@ static int end_lower_generations(struct updater *u, struct err *e)
     struct fleet *f = u->f;
     int r = slot_erase(f, u->paths->os_dir, slot_other(u->booted), e);
 
-    if (r == 0 && is_encrypted(u))
-        r = disk_reseal(f, NULL, e);
+    if (r == 0 && updater_is_encrypted(u))
+        r = sealing_renew(u, NULL, e);
     return r
                ?: write_file(u, "generation",
                              text_fmt(&f->a, "%" PRId64 "\n", u->running.generation), e);
@@ -217,7 +218,7 @@ static int request_conversion(struct updater *u, struct err *e)
  * so a staged release has to be staged again. */
 static int finish_recovery(struct updater *u, struct err *e)
 {
-    int r = disk_reseal(u->f, NULL, e);
+    int r = sealing_renew(u, NULL, e);
 
     if (r == 0 && u->stored == UPDATE_STAGED) {
         u->rollout = "";
@@ -235,14 +236,14 @@ int updater_secure(struct updater *u, struct err *e)
     int r = read_generation(u, u->paths->state_dir, &lowest, e);
     if (r == 0 && lowest < u->running.generation)
         r = end_lower_generations(u, e);
-    if (r == 0 && !is_encrypted(u))
+    if (r == 0 && !updater_is_encrypted(u))
         r = request_conversion(u, e);
     if (r == 0 && access(DISK_RECOVERED, F_OK) == 0)
         r = finish_recovery(u, e);
     if (r < 0)
         (void)fleet_write_file(u->f, OS_DISK_WARNING_FILE, text_fmt(&u->f->a, "%s\n", e->msg), 0644,
                                NULL, &(struct err){0});
-    return r == 0 && is_encrypted(u) ? fleet_remove_file(OS_DISK_WARNING_FILE, e) : r;
+    return r == 0 && updater_is_encrypted(u) ? fleet_remove_file(OS_DISK_WARNING_FILE, e) : r;
 }
 
 int updater_request_reboot(const struct updater *u, struct err *e)
@@ -272,8 +273,8 @@ int updater_stage(struct updater *u, const struct release_source *source,
     u->rollout = "";
     int r = slot_check_room(u->f, u->paths->os_dir, other, release, e) ?: settle(u, UPDATE_IDLE, e);
     r = r ?: updater_secure(u, e) ?: slot_write(u->f, u->paths->os_dir, other, source, release, e);
-    if (r == 0 && is_encrypted(u))
-        r = disk_reseal(u->f, release->measurements.pcr, e);
+    if (r == 0 && updater_is_encrypted(u))
+        r = sealing_renew(u, release, e);
     u->rollout = rollout;
     return r ?: settle(u, UPDATE_STAGED, e);
 }

@@ -49,6 +49,7 @@ int updater_load(struct fleet *f, const struct updater_paths *paths, struct upda
                  struct err *e);
 enum update_phase updater_phase(const struct updater *u);
 struct update_progress updater_progress(const struct updater *u);
+bool updater_is_encrypted(const struct updater *u);
 
 /* Brings the firmware and the initrd's guard in line with the state, as after a crash. */
 int updater_sync(const struct updater *u, struct err *e);

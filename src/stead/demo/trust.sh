@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 #
 # stead-demo-trust: four virtual machines, each with a TPM and the company's key in its firmware, form a trusted fleet. Somebody in
-# the data center changes a kernel, steals and swaps disks, and brings back an old release. An update goes round while a client writes.
+# the data center changes a kernel, steals and swaps disks, and brings back an old release. New keys for Secure Boot and an update go round
+# while a client writes.
 # The host is the company's office: it has the key, serves the releases and runs the client. Exit status 0 when every check held.
 #
 # usage: stead demo trust [--keep]
@@ -77,12 +78,12 @@ clean_up_more() { vms down; }
 
 # ---- releases and machines -------------------------------------------------------------------------
 
-# make_release NAME GENERATION
+# make_release NAME GENERATION KEY
 make_release() {
     mkdir -p "$DIR/files/etc"
     echo "This is the release $1." >"$DIR/files/etc/motd"
-    say office "stead update build packages www/$1 --name $1 --key company.key --cert company.pem --files files --encrypt --generation $2"
-    vms release "$1" "$DIR/files" --encrypt --generation "$2" 2>&1 | sed -u 's/^/    /'
+    say office "stead update build packages www/$1 --name $1 --key $3.key --cert $3.pem --files files --encrypt --generation $2"
+    vms release "$1" "$DIR/files" --encrypt --generation "$2" --key="$DIR/vms/$3.key" --cert="$DIR/vms/$3.pem" 2>&1 | sed -u 's/^/    /'
 }
 
 # Changes one byte of the kernel's version string, in the first boot partition.
@@ -95,7 +96,7 @@ change_kernel() {
 scene_machines() {
     local machine
     title "One command makes a signed release, and four machines get it on their disks"
-    must "the release is made" make_release $OLD 1
+    must "the release is made" make_release $OLD 1 company
     say office "stead update disk www/$OLD a.img --hostname a --files files-of-a    # and b, c, d"
     for machine in "${FLEET[@]}" d; do
         must "$machine has its disk" vms disk "$machine" "${ADDRESS[$machine]}" $OLD
@@ -261,15 +262,53 @@ count_lost_writes() {
         sed -n "s/^acknowledged //p" writes | sort | comm -23 - stored | wc -l'
 }
 
-scene_admission() {
-    title "The next release is admitted before any machine has booted it"
+# make_update NAME VARIABLE: makes a key and a certificate with that name, and a signed update that appends it to the variable.
+make_update() {
+    silently office "openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=$1 -days 3650 -keyout $1.key -out $1.pem" &&
+        show office "cert-to-efi-sig-list $1.pem $2.esl && sign-efi-sig-list -a -k company.key -c company.pem $2 $2.esl $2.auth >/dev/null"
+}
+
+# send MACHINE FILE
+send() { silently "$1" "base64 -d >/root/$2" "$(base64 "$DIR/vms/$2")"; }
+
+# write_variable MACHINE VARIABLE
+write_variable() {
+    send "$1" "$2.auth" && silently "$1" "find /sys/firmware/efi/efivars -name '$2-*' -exec chattr -i {} +" &&
+        show "$1" "efi-updatevar -a -f /root/$2.auth $2"
+}
+
+scene_new_keys() {
+    title "The company has a new release key and a new dbx, and status warns of a reboot that comes too early"
     must "c has a secret on its disk" silently c 'cat >/srv/orders; sync' "$SECRET"
     must "somebody copies c's disk" cp --sparse=always "$DIR/vms/vm/c/disk.img" "$DIR/vms/stolen.img"
-    must "the release is made" make_release $NEW 2
-    check "the fleet would not take it yet" fails show a "stead update start $WEB/$NEW"
-    check "because of the policy" answer_has policy
-    must "it is admitted" show office "stead trust admit policy.json www/$NEW --from www/$OLD --key company.pem"
+    must "and its firmware's variables" cp "$DIR/vms/vm/c/variables.fd" "$DIR/vms/stolen.fd"
+    must "there is an update of db" make_update second db
+    must "there is an update of dbx" make_update revoked dbx
+    must "the release is made" make_release $NEW 2 second
+    check "the fleet would not take it yet" succeeds_with 'another key' fails show a "stead update start $WEB/$NEW"
+    must "b gets the new dbx before the policy allows it" write_variable b dbx
+    check "status warns" eventually a "{ stead status || true; } | grep 'would need the recovery key'"
+    show a 'stead status' || true
+    check "locksmithd would hold b's reboot" succeeds_with 'recovery key' fails show b '/usr/libexec/stead/bin/stead-fleet permit-reboot'
+}
+
+scene_admission() {
+    local machine
+    title "One signature admits both, and the next release, before any machine has booted them"
+    must "a has the update of db" send a db.auth
+    must "a has the update of dbx" send a dbx.auth
+    must "the boots are predicted" show a 'cd /root; stead trust collect policy.json --db db.auth --dbx dbx.auth'
+    must "the office gets the policy" silently a 'cat /root/policy.json'
+    echo "$ANSWER" >"$DIR/vms/policy.json"
+    must "both keys may sign releases" show office 'for key in company second; do stead trust allow policy.json --release-key $key.pem; done'
+    must "the release is admitted" show office "stead trust admit policy.json www/$NEW --from www/$OLD --db db.auth"
     must "the policy is applied" sign_and_apply
+    for machine in "${FLEET[@]}"; do
+        must "$machine has prepared its disk" eventually "$machine" "stead update status | grep 'sealed for 3 planned'"
+        must "$machine gets the new db" write_variable "$machine" db
+        [ "$machine" = b ] || must "$machine gets the new dbx" write_variable "$machine" dbx
+    done
+    check "b may reboot now" show b '/usr/libexec/stead/bin/stead-fleet permit-reboot'
 }
 
 scene_update() {
@@ -281,6 +320,7 @@ scene_update() {
     must "it is done" succeeds_with "is done, and 3 of 3" show a 'stead update status'
     check "all are attested with the new release" attested_with $NEW 3
     show a 'stead trust machines'
+    check "nobody was asked for a recovery key" fails grep -qa "$PROMPT" "$DIR"/vms/vm/[abc]/console
     check "c has the new files" succeeds_with $NEW show c 'cat /etc/motd /run/stead-os/slot'
     check "the client goes on" patiently 1 has_written $(($(count acknowledged) + 3))
     : >"$DIR/vms/enough"
@@ -333,8 +373,12 @@ scene_stolen_disk() {
 
 scene_ended_release() {
     title "An ended release does not get its data"
-    note "The stolen copy has the release $OLD, and the key that was sealed for it. It is put into c."
+    note "The stolen copy has the release $OLD, and the key that was sealed for it. It is put into c, with the old db and dbx."
+    must "c's variables are saved" mv "$DIR/vms/vm/c/variables.fd" "$DIR/vms/own.fd"
+    must "c gets the old ones" mv "$DIR/vms/stolen.fd" "$DIR/vms/vm/c/variables.fd"
     check "the TPM refuses" succeeds_with 'counter has revoked' boot_c_with stolen.img
+    must "c is turned off" vms poweroff c
+    must "c gets its own variables" mv "$DIR/vms/own.fd" "$DIR/vms/vm/c/variables.fd"
 }
 
 scene_swapped_disk() {
@@ -374,6 +418,7 @@ main() {
     scene_images
     scene_audit
     scene_refusal
+    scene_new_keys
     scene_admission
     scene_update
     scene_stolen_disk

@@ -29,7 +29,8 @@ TOOLS=(qemu-system-x86_64:qemu-system-x86 swtpm:swtpm swtpm_setup:swtpm-tools fl
     openssl:openssl strip:binutils "$HERE/stead-release:stead-release")
 # The packages of a release: the libraries that stead's own packages would bring, and the commands that the demo types.
 PACKAGES=(linux-image-cloud-amd64 busybox-static procps iproute2 openssl gpg libuv1 libnghttp2-14 liblmdb0 libprotobuf-c1 libyaml-0-2
-    libc-ares2 libcurl4 libmariadb3 libpq5 libgpgme11 libpng16-16 libqrencode4 libsodium23 libarchive13 cryptsetup-bin fdisk iptables)
+    libc-ares2 libcurl4 libmariadb3 libpq5 libgpgme11 libpng16-16 libqrencode4 libsodium23 libarchive13 cryptsetup-bin fdisk iptables
+    efitools)
 # These units are masked, because they would only make a boot slower.
 MASKED=(getty.target systemd-{resolved,timesyncd,binfmt,pstore,update-utmp,update-utmp-runlevel,network-generator}.service
     systemd-{modules-load,random-seed,user-sessions,remount-fs,tmpfiles-setup-dev}.service

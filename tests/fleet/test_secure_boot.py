@@ -1,0 +1,299 @@
+"""New keys of Secure Boot and new firmware need no recovery key.
+
+ovmf/ has the event logs of a virtual machine with OVMF, from before and after it was given the three updates there. The demo `trust`
+boots such a change.
+"""
+import base64
+import dataclasses
+import hashlib
+import json
+import shutil
+import struct
+import subprocess
+import uuid
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import test_disk
+from harness.fleet import Fleet, machines_with_tpms, refusal
+from harness.grub import measure, read_events
+from harness.releases import Signer, store
+from harness.swtpm import Swtpm
+from harness.wait import until
+
+pytestmark = test_disk.pytestmark
+
+OVMF = Path(__file__).parent / "ovmf"
+GLOBAL, IMAGE = uuid.UUID("8be4df61-93ca-11d2-aa0d-00e098032b8c"), uuid.UUID("d719b2cb-3d3a-4596-a3bc-dad00e67656f")
+VENDORS = {"SecureBoot": GLOBAL, "PK": GLOBAL, "KEK": GLOBAL, "db": IMAGE, "dbx": IMAGE}
+CONFIG, AUTHORITY, SEPARATOR, APPLICATION, IPL = 0x80000001, 0x800000e0, 4, 0x80000003, 0xd
+LIST_HEAD, OWNER = 28, 16
+PERMIT = "$(systemctl show -P ExecStart stead-fleet | grep -o '/[^ ]*stead-fleet' | head -1) permit-reboot"
+APPLY = "stead trust sign policy --key key; stead trust apply policy --key public"
+# The command that follows finds the firmware's event log, and the fleet's policy if there is one.
+WITH_FILES = ("sh", "-ec", 'mount --bind kernel /sys/kernel; mount --bind etc-stead /etc/stead; exec "$@"', "sh")
+
+
+def captured(name: str) -> list[tuple[int, int, bytes, bytes]]:
+    return [event for event in read_events((OVMF / f"{name}.events").read_bytes()) if event[0] == 7]
+
+
+def variables_of(name: str) -> dict[str, bytes]:
+    return {variable: data[32 + 2 * len(variable):] for variable, (_, _, _, data) in zip(VENDORS, captured(name))}
+
+
+BEFORE, AFTER = variables_of("before"), variables_of("after")
+# The entries of db for the two release keys. The name of a release that the second has signed ends with "s".
+FIRST, SECOND = BEFORE["db"][LIST_HEAD:], AFTER["db"][len(BEFORE["db"]) + LIST_HEAD:]
+DBX_ONCE = AFTER["dbx"][:LIST_HEAD + 2 * 48]
+
+
+def entry_for(release: str) -> bytes:
+    return SECOND if release.endswith("s") else FIRST
+
+
+@dataclasses.dataclass
+class Firmware:
+    variables: dict[str, bytes]
+    version: bytes = b"1"
+    more_keys: bytes = b""  # Later firmware may measure more into PCR 7.
+    loader: bytes = b""  # A program that is started before the release.
+
+    def events(self, release: str) -> list[tuple[int, int, bytes, bytes]]:
+        def variable(kind: int, name: str, value: bytes) -> tuple[int, int, bytes]:
+            return 7, kind, VENDORS[name].bytes_le + struct.pack("<QQ", len(name), len(value)) + name.encode("utf-16-le") + value
+
+        events = [(0, IPL, self.version), (2, IPL, b"cards"), *(variable(CONFIG, *item) for item in self.variables.items()),
+                  (7, IPL, self.more_keys), (7, SEPARATOR, bytes(4)), variable(AUTHORITY, "db", entry_for(release)),
+                  (4, APPLICATION, self.loader), (4, APPLICATION, f"image {release}".encode()), (11, IPL, f"section {release}".encode())]
+        return [(pcr, kind, data, data) for pcr, kind, data in events if data]
+
+    def efivars(self) -> dict[str, bytes]:
+        return {f"{name}-{VENDORS[name]}": b"\x27\0\0\0" + value for name, value in self.variables.items() if value}
+
+
+class Machine(test_disk.Machine):
+    """Its firmware measures as OVMF does."""
+
+    def __init__(self, top: Path, tpm: Swtpm, signer: Signer) -> None:
+        super().__init__(top, tpm, signer)
+        self.firmware = Firmware(dict(BEFORE))
+        (top / "etc-stead").mkdir()
+        (top / "etc-stead/tpm").symlink_to(tpm.path)
+
+    def release(self, name: str) -> Path:
+        certificate = base64.b64encode(entry_for(name)[OWNER:]).decode()
+        store(self.top / name, self.signer.release(name, generation=int(name[0]), certificate=certificate))
+        return self.top / name
+
+    def run(self, *words: Any, typed: str = "", prefix: tuple[str, ...] = ()) -> subprocess.CompletedProcess[str]:
+        return super().run(*words, typed=typed, prefix=(*WITH_FILES, *prefix))
+
+    def power_on(self, name: str, slot: str, **hardware: Any) -> None:
+        super().power_on(name, slot, **hardware)
+        store(self.top / "kernel/security/tpm0", {"binary_bios_measurements": measure(self.tpm, self.firmware.events(name)).read_bytes()})
+        self.write()
+
+    def write(self, **variables: bytes) -> None:
+        self.firmware.variables.update(variables)
+        store(self.os / "efivars", self.firmware.efivars())
+
+    def opens(self, name: str = "1", slot: str = "b", **changes: Any) -> bool:
+        """Cuts the power, and boots with these changes of the firmware, which last."""
+        self.firmware = dataclasses.replace(self.firmware, **changes)
+        return bool(self.boot(name, slot) == "open")
+
+    def status(self) -> dict[str, Any]:
+        return dict(json.loads(self.update("status", "--json").splitlines()[-1])["self"])
+
+    def warning(self) -> str:
+        return str(self.status().get("boot_warning", ""))
+
+    def sync(self) -> None:
+        """Does what the update service does regularly."""
+        self.update("keep")
+
+    def refusal(self, *words: Any) -> str:
+        done = self.run(*words)
+        assert done.returncode != 0, done.stdout
+        return str(done.stdout)
+
+
+@pytest.fixture
+def m(tmp_path: Path) -> Iterator[Machine]:
+    with Swtpm().start() as tpm:
+        machine = Machine(tmp_path, tpm, Signer(tmp_path))
+        try:
+            machine.power_on("0", "a")
+            machine.update("install", machine.release("1"))
+            machine.boot("1", "b")
+            machine.update("keep")
+            assert machine.opens(), machine.console
+            yield machine
+        finally:
+            test_disk.tool("losetup", "--detach", machine.loop)
+            (tmp_path / "disk").unlink()
+
+
+@pytest.mark.parametrize("name", ["before", "after"])
+def test_the_model_measures_what_ovmf_has(name: str) -> None:
+    modelled = [hashlib.sha256(data).digest() for pcr, _, data, _ in Firmware(variables_of(name)).events("1") if pcr == 7]
+    assert modelled == [digest for _, _, digest, _ in captured(name)]
+
+
+def test_updates_are_appended_as_ovmf_does_and_the_old_state_stops_unlocking(m: Machine) -> None:
+    m.write(dbx=DBX_ONCE)
+    assert "would need the recovery key" in m.warning() and "stead update expect" in m.warning()
+    assert "of Secure Boot: 4" in m.update("expect", "--db", OVMF / "db.auth", "--dbx", OVMF / "dbx2.auth")
+    assert m.warning() == ""
+    prepared = m.header()
+    # The power may fail between any two of the writes.
+    for variables in BEFORE, {**BEFORE, "dbx": DBX_ONCE}, {**AFTER, "db": BEFORE["db"]}, {**AFTER, "dbx": DBX_ONCE}, AFTER:
+        assert m.opens(variables=dict(variables)), m.console
+    m.sync()
+    assert m.status()["planned_boots"] == 0
+    assert not m.opens(variables=dict(BEFORE)) and "keys have changed" in m.console
+    assert m.opens(variables=dict(AFTER))
+    m.header(prepared)
+    assert not m.opens(variables=dict(BEFORE)) and "counter has revoked" in m.console
+
+
+def test_a_release_with_another_key_unlocks_and_can_fall_back(m: Machine) -> None:
+    assert "db lacks the certificate" in m.refusal("install", m.release("1s"))
+    m.write(db=AFTER["db"])
+    assert "stead update expect" in m.refusal("install", m.release("1s"))
+    m.update("expect")
+    m.update("install", m.release("1s"))
+    assert m.warning() == ""
+    assert m.opens("1s", "a") and m.opens("1", "b") and m.opens("1s", "a"), m.console
+    m.sync()
+    assert not m.opens("1", "b") and m.opens("1s", "a")
+    # The old certificate is removed.
+    store(m.top, {"first.esl": BEFORE["db"], "second.esl": AFTER["db"][len(BEFORE["db"]):]})
+    assert "db lacks the certificate" in m.refusal("expect", "--replace", "--db", "first.esl")
+    assert "dbx revokes the certificate" in m.refusal("expect", "--dbx", "second.esl")
+    m.update("expect", "--replace", "--db", "second.esl")
+    m.write(db=BEFORE["db"])
+    assert "next boot would fail" in m.warning()
+    m.write(db=(m.top / "second.esl").read_bytes())
+    assert m.warning() == "" and m.opens("1s", "a")
+
+
+def test_bad_updates_are_refused(m: Machine) -> None:
+    signed = (OVMF / "db.auth").read_bytes()
+    for content in b"", signed[:-1], signed[:100], signed + b"\n", FIRST[OWNER:], DBX_ONCE[:24] + bytes(4) + DBX_ONCE[28:]:
+        store(m.top, {"update": content})
+        assert "expected EFI signature lists" in m.refusal("expect", "--db", "update")
+    assert "needs --kek" in m.refusal("expect", "--replace") and "either" in m.refusal("expect", "--new-firmware", "--cancel")
+    store(m.top / "kernel/security/tpm0", {"binary_bios_measurements": (OVMF / "after.events").read_bytes()})
+    assert "does not give the TPM's PCR 7" in m.refusal("expect")
+
+
+def test_new_firmware_gets_one_boot_of_the_same_program(m: Machine) -> None:
+    assert "any firmware" in m.update("expect", "--new-firmware")
+    assert m.opens()
+    m.sync()
+    waiting = m.header()
+    assert not m.opens(version=b"2", more_keys=b"DMA", loader=b"a kernel that imitates PCR 11")
+    assert m.opens(loader=b""), m.console
+    m.sync()
+    assert m.warning() == "" and m.opens()
+    assert not m.opens(more_keys=b"other") and "keys have changed" in m.console
+    m.header(waiting)
+    assert not m.opens() and "counter has revoked" in m.console
+
+
+@pytest.mark.parametrize("ending", ["cancel", "time", "damaged record"])
+def test_the_wait_for_new_firmware_ends(m: Machine, ending: str) -> None:
+    m.update("expect", "--new-firmware", "--within", "3s" if ending == "time" else "1h")
+    if ending == "cancel":
+        m.update("expect", "--cancel")
+    if ending == "damaged record":
+        (m.top / "lib/stead-update/sealing.json").write_text("{")
+    until(lambda: m.run("keep").returncode == 0 and not m.warning())
+    assert not m.opens(version=b"2", more_keys=b"DMA") and m.opens(version=b"1", more_keys=b"")
+
+
+def test_a_sealing_that_is_cut_short_locks_nobody_out_and_is_revoked(m: Machine) -> None:
+    m.update("expect", "--dbx", OVMF / "dbx1.auth")
+    m.write(dbx=DBX_ONCE)
+    headers = []
+    for write in range(2, 8):
+        before = m.header()
+        kill = (*test_disk.STRACE, "-P", f"{m.loop}p5", f"-einject=write:signal=KILL:when={write}")
+        assert m.run("expect", "--new-firmware", prefix=kill).returncode != 0 and m.header() != before
+        headers.append(m.header())
+        assert m.opens(variables={**BEFORE, "dbx": DBX_ONCE}) and m.opens(variables=dict(BEFORE)), m.console
+    m.update("expect", "--cancel")
+    m.header(headers[-1])
+    assert not m.opens(more_keys=b"DMA") and "counter has revoked" in m.console
+
+
+def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
+    """The server `a` stands for the machine's system, and `m` for its disk."""
+    def boot_server(release: str) -> None:
+        shutil.copy(measure(a.tpm, m.firmware.events(release)), a.root / "events")
+        write_variables()
+        a.sh("cp events /sys/kernel/security/tpm0/binary_bios_measurements; systemctl reset-failed; systemctl try-restart stead-fleet")
+
+    def write_variables(**variables: bytes) -> None:
+        m.write(**variables)
+        store(a.root / "efivars", m.firmware.efivars())
+
+    def apply() -> None:
+        a.sh(APPLY)
+        a.until("cmp policy /etc/stead/trust/policy.json")
+        store(m.top / "etc-stead/trust", {"policy.json": (a.root / "policy").read_bytes()})
+        state = {name: json.loads(a.sh(f"cat /var/lib/stead-fleet/{name}")) for name in ("machine.json", "roster.json")}
+        store(m.top / "lib/stead-fleet", {name: json.dumps(content).encode() for name, content in state.items()})
+        m.sync()
+
+    with machines_with_tpms("a", certified=False) as (a,):
+        a.tpm.path.chmod(0o666)
+        a.sh("""mount -t tmpfs none /sys/kernel; mkdir -p /sys/kernel/security/tpm0 /run/stead-os; ln -s /efivars /run/stead-os/
+                openssl genpkey -algorithm EC -pkeyopt group:P-256 -out key; openssl pkey -in key -pubout -out public""")
+        for directory in OVMF, m.release("1"), m.release("1s"):
+            shutil.copytree(directory, a.root / directory.name)
+        boot_server("1")
+        a.sh("stead trust learn policy --role server --release 1; stead trust sign policy --key key")
+        Fleet(a, "--services=none --trusted --allow-unencrypted --policy policy --policy-key public")
+        apply()
+
+        # A variable is written before the policy allows it.
+        write_variables(dbx=DBX_ONCE)
+        assert "stead trust collect" in refusal(a, PERMIT) and "stead trust collect" in m.warning()
+        assert "the policy plans this" in m.refusal("expect")
+        assert "Entries added to policy: 3" in a.sh("stead trust collect policy --db ovmf/db.auth --dbx ovmf/dbx1.auth")
+        assert "unchanged" in a.sh("stead trust collect policy --db ovmf/db.auth --dbx ovmf/dbx1.auth")
+        assert "give --db" in refusal(a, "stead trust admit policy 1s --from 1")
+        assert "lacks the certificate" in refusal(a, "stead trust admit policy 1s --from 1 --db ovmf/dbx1.auth")
+        a.sh("stead trust admit policy 1s --from 1 --db ovmf/db.auth")
+        apply()
+        write_variables(db=AFTER["db"])
+        a.until(PERMIT)
+        m.update("install", m.release("1s"))
+        assert m.warning() == "" and m.opens("1", "b") and m.opens("1s", "a"), m.console
+        boot_server("1s")
+        a.sh("stead trust check policy")
+        m.sync()
+        assert not m.opens("1", "b") and m.opens("1s", "a")
+
+        assert "no machine 'z'" in a.sh("stead trust collect policy --new-firmware a,z 2>&1", status=2)
+        a.sh("stead trust collect policy --new-firmware a --within 1h")
+        apply()
+        assert "any firmware" in m.warning() and m.opens("1s", "a", version=b"2", more_keys=b"DMA")
+        m.sync()
+        boot_server("1s")
+        assert "PCR 0" in a.sh("stead trust check policy", status=1)
+        # The announcement is still in the policy, but has been used.
+        assert m.opens("1s", "a")
+        m.sync()
+        assert m.warning() == "" and not m.opens("1s", "a", more_keys=b"other")
+
+        store(a.root / "var/lib/stead-update", {"sealing.json": (m.top / "lib/stead-update/sealing.json").read_bytes()})
+        changes = len(json.loads(a.sh("cat policy"))["pcr7_changes"])
+        a.sh("stead trust learn policy --release new-firmware")
+        assert json.loads(a.sh("cat policy"))["pcr7_changes"][changes]["to"] == a.tpm.pcr(7).hex()
