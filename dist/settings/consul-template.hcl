@@ -1,9 +1,10 @@
 # Settings of stead-consul-template.service.
 # To begin: add a template, then systemctl enable --now stead-consul-template
 
-etcd {
-  endpoints = ["127.0.0.1:2379"]
-}
+# Without this block, consul-template uses the etcd that /etc/stead/client.env names, or else the one on this machine.
+#etcd {
+#  endpoints = ["127.0.0.1:2379"]
+#}
 
 #vault {
 #  address                = "http://127.0.0.1:8200"

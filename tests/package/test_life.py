@@ -576,6 +576,19 @@ def test_a_fleet(m, worker):
     assert [state(m, unit) for unit in FLEET] == [("enabled", "active")] * len(FLEET)
 
 
+def test_confd_and_consul_template_find_the_fleet_on_a_worker(m, worker):
+    """A worker has no etcd of its own, so the packaged settings must not name one."""
+    install(worker, "stead-confd", "stead-consul-template")
+    try:
+        worker.sh("""echo '{{getv "/shared/greeting"}}' >/etc/confd/templates/a.tmpl
+            printf '[template]\\nsrc = "a.tmpl"\\ndest = "/run/a"\\nkeys = ["/shared/greeting"]\\n' >/etc/confd/conf.d/a.toml
+            echo 'template { contents = "{{ key `/shared/greeting` }}"  destination = "/run/b" }' >>/etc/stead/consul-template.hcl
+            systemctl start stead-confd stead-consul-template""")
+        worker.wait_for("grep -x hello /run/a && grep -x hello /run/b")
+    finally:
+        worker.sh(f"rm -f /etc/confd/*/a.* && {APT} purge stead-confd stead-consul-template")
+
+
 def test_a_fleets_status_and_backup_have_the_version_of_the_packages(m, worker):
     version = m.sh("stead --version").removeprefix("stead ")  # make_next_version has renamed the packages since it was checked.
     m.wait_for("stead status")
