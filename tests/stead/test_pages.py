@@ -8,8 +8,9 @@ import pytest
 
 from harness.api import ROOT
 from harness.marks import needs_peer
+from harness.packaged import blocks
 from harness.server import peer_binary, scratch_dir
-from harness.typed import steps_of, type_page, types_a_page
+from harness.typed import programs_under_test, steps_of, type_page, types_a_page
 
 
 @pytest.fixture
@@ -55,6 +56,14 @@ def test_checking_works_as_typed(section, home):
     type_page("docs/guides/check.md", home, section=section)
 
 
+def test_the_drill_with_a_fault_is_valid(home):
+    """It needs a fleet to run. The page's path is given in parts, so that guides_without_a_test() still has it typed."""
+    [experiment] = [text for text in blocks(ROOT / "docs" / "guides" / "drill.md", "yaml") if "type: fault" in text]
+    (home / "fault.yaml").write_text(experiment)
+    said = subprocess.check_output([programs_under_test() / "stead", "drill", "validate", "fault.yaml"], cwd=home, text=True)
+    assert said == "fault.yaml is valid.\n"
+
+
 @types_a_page
 def test_readme_works_as_typed(home):
     """Its store is the service of the package; here stead up stands in for that."""
@@ -65,8 +74,8 @@ def test_readme_names_commands_that_other_tests_type():
     """Those that take many minutes: they stand in the guide to installing, which the tests of the packages type, or are verbs of ./dev."""
     typed = [step.command for step in steps_of(ROOT / "docs" / "guides" / "install.md")]
     verbs = re.findall(r"^  (\w+) ", subprocess.check_output([ROOT / "dev", "--help"], text=True), re.M)
-    blocks = re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
-    commands = [line.partition("  #")[0].strip() for kind, text in blocks if not kind for line in text.splitlines()]
+    fenced = re.findall(r"^```(\w*)\n(.*?)^```$", (ROOT / "README.md").read_text(), re.M | re.S)
+    commands = [line.partition("  #")[0].strip() for kind, text in fenced if not kind for line in text.splitlines()]
     assert commands and [c for c in commands if c not in typed and c.removeprefix("./dev ").split()[0] not in verbs] == []
 
 
