@@ -304,7 +304,7 @@ def test_names_balancing_and_the_network(m):
         assert exposure(m, unit) <= EXPOSURE_MAX, unit
     for unit in "stead-skydns", "stead-vulcand":
         assert m.sh(f"grep -c ^{unit}: /etc/passwd && ps -o user:32= {m.show(unit, 'MainPID')}").split() == ["1", unit]
-    m.sh("test -d /etc/rkt/net.d")
+    m.sh("test -d /etc/rkt/net.d -a -d /etc/rkt/auth.d")
 
 
 def test_skydns_reads_a_key_through_its_group_and_waits_for_its_address(m):
@@ -425,6 +425,7 @@ def test_the_maker_of_releases_finds_its_modules(m):
 @step
 def test_apply_finds_its_compiler_and_the_runner(m):
     install(m, "stead-apply")
+    m.sh("test -d /etc/stead/apply")  # The guide has the reader save a file there.
     assert "uid=0" in m.sh("stead apply --command id || test $? = 2")
     assert "install the package puppet-agent" in m.sh("stead apply -e 'notice(1)' 2>&1 || test $? = 1")
 
