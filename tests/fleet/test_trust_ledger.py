@@ -55,11 +55,16 @@ def history(machine: dict[str, Any]) -> dict[str, Any]:
     return {key: machine[key] for key in ("id", "member", "joined", "ended", "clearings", "boots", "events", "acknowledged")}
 
 
+def measure(machine: Machine, kernel: bytes) -> None:
+    boot(machine.tpm, kernel)
+    machine.tpm.path.chmod(0o666)
+
+
 def reboot(machine: Machine, kernel: bytes = b"kernel 1", clear: bool = False) -> None:
     machine.poweroff()
     if clear:
         machine.tpm.clear()
-    boot(machine.tpm, kernel)
+    measure(machine, kernel)
     machine.boot()
     machine.sh("systemctl start stead-fleet")
 
@@ -102,7 +107,7 @@ def test_a_deleted_release_and_acknowledgement_still_explain_the_past(site: Site
     for machine in a, w:
         reboot(machine, b"kernel 2")
     for machine in site.b, site.c:
-        boot(machine.tpm, b"kernel 2")
+        measure(machine, b"kernel 2")
     admit(a, "two", a)
     policy = json.loads(a.sh("cat policy"))
     policy.update(acknowledged=[], releases=[release for release in policy["releases"] if release["name"] == "two"])

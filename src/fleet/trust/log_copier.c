@@ -265,6 +265,15 @@ static int store_checkpoints(struct run *run, struct err *e)
     return r;
 }
 
+/* Whether a turn may have found something for the ledger. */
+static bool has_news(const struct run *run)
+{
+    for (size_t i = 0; i < run->n_turns; i++)
+        if (run->turns[i].was_due)
+            return true;
+    return false;
+}
+
 /* Copies the logs. A failure of the ledger goes into `ledger_failure`, and stops nothing. */
 static int copy_all(struct run *run, struct err *ledger_failure, struct err *e)
 {
@@ -275,7 +284,8 @@ static int copy_all(struct run *run, struct err *ledger_failure, struct err *e)
     if (r < 0)
         return r;
     take_turns_in_threads(run);
-    shared = shared ?: update_ledger(run, ledger_failure);
+    if (shared == 0 && has_news(run))
+        shared = update_ledger(run, ledger_failure);
     for (struct log_turn *t = run->turns; t < run->turns + run->n_turns; t++) {
         if (t->signs_ledger)
             take_turn(run, t);

@@ -266,6 +266,7 @@ int log_turn_take(const struct log_terms *terms, struct log_turn *turn, struct e
     turn->extent = log_record_extent(t.record);
     if (r < 0 || !is_due)
         return r;
+    turn->was_due = true;
     int result = copy_logs(&t, &why);
     if (result == -EAGAIN)
         result = copy_logs(&t, &why);

@@ -25,7 +25,8 @@ struct log_turn {
     bool signs_ledger; /* The turn is also due if the last checkpoint lacks a ledger's entry. */
     /* log_turn_take sets the rest. */
     struct log_extent extent; /* What the copy has afterwards. */
-    bool lacks_record;        /* The record could not be written, which no audit can find out. */
+    bool was_due;
+    bool lacks_record; /* The record could not be written, which no audit can find out. */
 };
 
 /* Copies the machine's logs if they are due. Any failure goes into the machine's record. It returns
