@@ -279,6 +279,27 @@ def test_a_refused_watch_leaves_its_stream_open(peopled):
 
 
 @needs_ours
+def test_a_deleted_user_loses_the_open_streams(server):
+    root = guard(server)
+    add_user(root, "bob", "READ")
+    ann, bob = login(server, "ann"), login(server, "bob")
+    root.Put(key=b"in/e/1", value=b"first")
+    observer = server.api._server_stream("Observe", metadata=bob.metadata, name=b"in/e")
+    assert next(observer).kv.value == b"first"
+    with server.api.watch(ann.metadata) as hers, server.api.watch(bob.metadata) as his:
+        for watch in hers, his:
+            assert not watch.create(b"in/k").canceled
+        root.UserDelete(name="bob")
+        root.Put(key=b"in/k", value=b"secret")
+        assert hers.events(1)[0].kv.value == b"secret"
+        root.Put(key=b"in/e/1", value=b"secret")
+        with refused(*DENIED):
+            his.recv()
+        with refused(*DENIED):
+            next(observer)
+
+
+@needs_ours
 def test_a_large_write_is_judged_like_a_small_one(server):
     """The keys of a lease are looked at only when it is applied, which for so many happens in another thread."""
     server.api.LeaseGrant(ID=1, TTL=600)

@@ -15,6 +15,7 @@ RECORD = "/stead/fleet/machines/w"
 AS_KUBELET = "/opt/k/kubectl --kubeconfig /etc/stead/kubernetes/kubelet.conf"
 TAINTS = "stead kubectl get node w -o 'jsonpath={.spec.taints[*].key}'"
 BALANCERS = "sleep 1; stead kubectl get clusterrolebinding stead:vulcand:fleet stead:vulcand-reader:fleet -o 'jsonpath={..subjects[*].name}'"
+INVOCATION = "systemctl show --value -p InvocationID stead-kube-apiserver"
 MARK = "node-restriction.kubernetes.io/stead-suspended"
 DENIED = "the machine is suspended"
 
@@ -33,17 +34,22 @@ class Node:
         self.make_token = f"{AS_KUBELET} create token default --bound-object-kind Pod --bound-object-name {name} --bound-object-uid {uid}"
         self.read = f"{read} --cert /etc/stead/pki/kubelet.pem"
         self.read_as_pod = f"{read} --oauth2-bearer {machine.sh(self.make_token)}"
+        watch = f"curl -sSN --cacert /etc/stead/pki/kube-ca.pem '{url}/api/v1/namespaces/default/secrets?watch&timeoutSeconds=86400&fieldSelector=metadata.name=key'"
+        self.watches = dict(kubelet=f"{watch} --cert /etc/stead/pki/kubelet.pem", pod=f"{watch} --oauth2-bearer {machine.sh(self.make_token)}")
         self.log_in = f"stead vault write -field=token auth/kubernetes/login role=pods jwt={machine.sh(f'{self.make_token} --audience vault')}"
         self.renew = f"VAULT_TOKEN={machine.sh(self.log_in)} stead vault token renew"
         self.use_all = f"{self.make_token}; {self.read}; {self.read_as_pod}; {self.log_in}"
 
 
-def suspend(a: Machine, w: Machine, node: Node) -> None:
-    """It edits the record, because of two machines the servers would suspend none."""
+def suspend(a: Machine, w: Machine, node: Node, role: str) -> None:
+    """It edits a server's record, because of two servers none would be suspended."""
+    before = a.sh(INVOCATION)
     w.tpm.measure(4, b"another kernel")
     record = json.loads(a.until(f"sleep 1; stead etcdctl get --print-value-only {RECORD} | grep 'PCR 4'"))
-    record["attestation"] |= dict(logins="suspended", epoch=record["attestation"].get("epoch", 0) + 1)
-    a.sh(f"stead etcdctl put {RECORD}", stdin=json.dumps(record))
+    if role == "server":
+        record["attestation"] |= dict(logins="suspended", epoch=record["attestation"].get("epoch", 0) + 1)
+        a.sh(f"stead etcdctl put {RECORD}", stdin=json.dumps(record))
+    a.until(f"sleep 1; {INVOCATION} | grep . | grep -v {before}; stead kubectl get --raw /readyz")
     w.until(f"sleep 1; ! {node.read}")
 
 
@@ -64,8 +70,14 @@ def test_a_suspended_node_keeps_its_pods_and_loses_their_secrets(role: str, stor
             a.sh("stead config set balancer-workers w")
             a.until(f"{BALANCERS} | grep -F .w.")
         w.sh(bad.use_all)
+        for name, watch in bad.watches.items():
+            w.sh(f"systemd-run --unit=watch-{name} {watch} -o /root/watch-{name}")
+            w.until(f"grep ADDED /root/watch-{name}")
 
-        suspend(a, w, bad)
+        suspend(a, w, bad, role)
+        for name, watch in bad.watches.items():
+            w.until(f"! systemctl is-active watch-{name}")
+            assert DENIED in w.sh(watch)
         w.until(f"sleep 1; {bad.renew} 2>&1 | grep 'permission denied'")
         a.until(f"sleep 1; {TAINTS} | grep -x 'own {MARK}'")
         for command in bad.read, bad.read_as_pod, bad.make_token:
@@ -94,7 +106,7 @@ def test_a_suspended_node_keeps_its_pods_and_loses_their_secrets(role: str, stor
         a.until(f"{BALANCERS} | grep -F .w.")
         assert a.sh(TAINTS) == "own"
 
-        suspend(a, w, bad)
+        suspend(a, w, bad, role)
         a.sh("stead remove w --force; systemctl restart stead-fleet")
         wait_ready(a)
         assert DENIED in refusal(w, bad.read)

@@ -54,6 +54,7 @@ static void watch_create(struct grpc_call *c, struct watch_stream *s,
         .start_rev = q->start_revision,
         .id = q->watch_id,
         .flags = create_flags(q),
+        .user = access_who(c).name,
         .refusal = refusal,
     };
 

@@ -1,5 +1,6 @@
 #include "etcd/api/observe.h"
 
+#include "etcd/api/access.h"
 #include "etcd/api/api.h"
 #include "etcd/api/key_txn.h"
 #include "wire/grpc/grpc_budget.h"
@@ -12,6 +13,7 @@ struct observe {
     struct observe **owner;
     observe_send *send;
     struct shared_queue *queue;
+    struct watch_user user;
     enum observe_state state;
     struct watch_local watch; /* stands in the hub while on_event is set */
     uint8_t *leader;          /* its key, in LEADER */
@@ -35,6 +37,7 @@ void observe_free(struct observe *o)
     if (!o)
         return;
     unwatch(o);
+    watch_hub_remove_user(&o->user);
     shared_queue_release(o->queue);
     free(o);
 }
@@ -46,6 +49,11 @@ static void fail(struct observe *o, int code)
     *o->owner = NULL;
     observe_free(o);
     grpc_call_fail(c, code);
+}
+
+static void on_user_deleted(struct watch_user *u)
+{
+    fail(container_of(u, struct observe, user), ERR_PERMISSION_DENIED);
 }
 
 static void look(struct observe *o);
@@ -141,6 +149,8 @@ void observe_start(struct server *s, struct grpc_call *c, struct slice name, obs
     o->owner = owner;
     o->send = send;
     o->queue = shared_queue_get(s, name);
+    o->user.on_deleted = on_user_deleted;
+    watch_hub_add_user(server_watches(s), &o->user, access_who(c).name);
     *owner = o;
     look(o);
 }

@@ -25,6 +25,8 @@ static void note_effects(struct server *s, const struct apply_ctx *x,
         watch_hub_compacted(s->watches, x->compacted_rev);
         server_compacted(s);
     }
+    if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_USER_DELETE)
+        server_end_calls_of_deleted_users(s);
     s->stats.lease_granted += req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_GRANT;
     s->stats.lease_revoked += req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_REVOKE;
     if (req->request_case == STEADPB__RAFT_REQUEST__REQUEST_LEASE_CHECKPOINT) {

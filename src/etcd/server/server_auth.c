@@ -122,6 +122,16 @@ struct auth_who server_user(const struct server *s, struct slice name)
                                            : (struct auth_who){0};
 }
 
+static bool has_user(const void *auth, struct slice name)
+{
+    return !auth_enabled(auth) || auth_user(auth, name);
+}
+
+void server_end_calls_of_deleted_users(struct server *s)
+{
+    watch_hub_check_users(s->watches, has_user, s->auth);
+}
+
 struct passwords *server_passwords(struct server *s)
 {
     if (!s->passwords)

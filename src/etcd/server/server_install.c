@@ -57,6 +57,7 @@ static void replace_store(struct server *s)
     if (s->started)
         server_fetch_tick(s);
     server_check_replaced(s);
+    server_end_calls_of_deleted_users(s);
     watch_hub_replace_store(s->watches, s->mvcc, last_rev);
     server_v2_replaced(s, last_v2);
     server_know_members(s);

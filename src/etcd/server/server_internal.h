@@ -613,6 +613,8 @@ void server_applied_aside(struct server *s, const struct raft_entry *e, struct a
 void server_auth_init(struct server *s);
 int server_auth_open(struct server *s, struct err *e);
 void server_auth_free(struct server *s);
+/* Ends the watches and election observers of users who no longer exist. */
+void server_end_calls_of_deleted_users(struct server *s);
 void server_auth_tick(struct server *s, uint64_t now_ns);
 
 /* server_defrag.c */

@@ -15,6 +15,7 @@ struct watch_hub *watch_hub_new(const struct watch_hub_conf *c)
     h->index = watch_index_new(c->seed);
     h->local_index = watch_index_new(c->seed);
     list_init(&h->locals);
+    list_init(&h->users);
     h->herd_index = watch_index_new(c->seed);
     map_init(&h->ids, c->seed);
     map_init(&h->queues, c->seed);
@@ -353,6 +354,38 @@ void watch_deliver(struct watcher *w, const struct wire_header *header, struct s
 }
 
 /* --- local watchers --- */
+
+void watch_hub_add_user(struct watch_hub *h, struct watch_user *u, struct slice name)
+{
+    if (!name.n || u->name)
+        return;
+    u->name = memcpy(xmalloc(name.n), name.p, name.n);
+    u->name_bytes = name.n;
+    list_add_tail(&h->users, &u->link);
+}
+
+void watch_hub_remove_user(struct watch_user *u)
+{
+    if (!u->name)
+        return;
+    list_del(&u->link);
+    free(take_ptr(&u->name));
+}
+
+void watch_hub_check_users(struct watch_hub *h, bool (*exists)(const void *ctx, struct slice name),
+                           const void *ctx)
+{
+    struct list unchecked = LIST_INIT(unchecked);
+
+    list_splice_tail(&unchecked, &h->users);
+    while (!list_empty(&unchecked)) {
+        struct watch_user *u = list_first(&unchecked, struct watch_user, link);
+        list_del(&u->link);
+        list_add_tail(&h->users, &u->link);
+        if (!exists(ctx, slice_of(u->name, u->name_bytes)))
+            u->on_deleted(u);
+    }
+}
 
 void watch_hub_add_local(struct watch_hub *h, struct watch_local *w)
 {

@@ -112,6 +112,22 @@ struct watch_local {
 };
 void watch_hub_add_local(struct watch_hub *h, struct watch_local *w);
 void watch_hub_remove_local(struct watch_hub *h, struct watch_local *w);
+
+/* A call that keeps sending to a user. Its permissions were checked only when it began. */
+struct watch_user {
+    uint8_t *name; /* The hub's copy, which is NULL while not added. */
+    size_t name_bytes;
+    void (*on_deleted)(struct watch_user *u); /* Ends the call. */
+    struct list link;                         /* the hub's */
+};
+/* Does nothing if the name is empty, as it is while authentication is off, or if u is added. */
+void watch_hub_add_user(struct watch_hub *h, struct watch_user *u, struct slice name);
+/* Does nothing if u is not added. */
+void watch_hub_remove_user(struct watch_user *u);
+/* Ends the calls of each user who no longer exists. Call it before the next event is published. */
+void watch_hub_check_users(struct watch_hub *h, bool (*exists)(const void *ctx, struct slice name),
+                           const void *ctx);
+
 /* Where the local watchers of one lock or election find each other (api/key_txn.h). */
 struct map;
 struct map *watch_hub_queues(struct watch_hub *h);

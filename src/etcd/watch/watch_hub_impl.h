@@ -146,6 +146,7 @@ struct watch_stream {
     struct watch_hub *hub;
     struct grpc_call *call; /* NULL once it has ended. */
     struct list ended_link; /* In hub->ended from then on. */
+    struct watch_user user;
     struct list synced, behind;
     struct list feed_link;   /* hub->feed, blocked or fetching while behind is not empty */
     struct list notify_link; /* hub->notify while nnotify > 0 */
@@ -248,6 +249,7 @@ struct watch_hub {
     struct watch_index *index;       /* synced watchers of streams */
     struct watch_index *local_index; /* watch_local */
     struct list locals;              /* the same */
+    struct list users;               /* of struct watch_user */
     struct map queues;
     struct watch_index *herd_index; /* empty but during a pass of watch_herd.c */
     struct map ids;                 /* (stream, id) -> watcher */

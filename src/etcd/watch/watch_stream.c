@@ -11,12 +11,18 @@ static_assert(offsetof(struct watcher, id) ==
                   offsetof(struct watcher, stream) + sizeof(struct watch_stream *),
               "stream and id are one key");
 
+static void on_user_deleted(struct watch_user *u)
+{
+    watch_stream_fail(container_of(u, struct watch_stream, user), ERR_PERMISSION_DENIED);
+}
+
 struct watch_stream *watch_stream_new(struct watch_hub *h, struct grpc_call *c)
 {
     struct watch_stream *s = xcalloc(1, sizeof *s);
 
     s->hub = h;
     s->call = c;
+    s->user.on_deleted = on_user_deleted;
     buf_init(&s->deferred, SIZE_MAX);
     list_init(&s->synced);
     list_init(&s->behind);
@@ -48,6 +54,7 @@ void watch_stream_free(struct watch_stream *s)
     struct watch_hub *h = s->hub;
     if (h->outbox.s == s)
         h->outbox.s = NULL;
+    watch_hub_remove_user(&s->user);
     watch_response_clear(s);
     buf_deinit(&s->deferred);
     if (s->touch)
@@ -162,6 +169,7 @@ void watch_stream_create(struct watch_stream *s, const struct watch_create *requ
     struct watch_create q = *request;
     int64_t now_rev = mvcc_revision(s->hub->conf.mvcc);
 
+    watch_hub_add_user(s->hub, &s->user, q.user);
     if (!stream_flush(s))
         return;
     if (q.key.n == 0)

@@ -30,6 +30,7 @@ struct watch_create {
     int64_t start_rev;     /* 0: from the next write on */
     int64_t id;            /* 0: the stream numbers */
     unsigned flags;        /* enum watch_flag */
+    struct slice user;     /* The stream ends when this user is deleted. It may be empty. */
     const char *refusal;   /* why it must not be made; NULL: it may */
 };
 /* All answer by themselves; the stream may be gone afterwards. */

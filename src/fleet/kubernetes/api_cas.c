@@ -6,6 +6,8 @@
 #include "fleet/pki/cert.h"
 
 #define KNOWN_CAS_FILE RUN_DIR "/kube-apiserver-cas"
+/* A copy of the authorizers file. The Nodes that it denies have no open watches. */
+#define KNOWN_AUTHORIZERS_FILE RUN_DIR "/kube-apiserver-authorizers"
 /* This file exists while this server has the turn to restart its API server. */
 #define TURN_FILE RUN_DIR "/kube-apiserver-turn"
 #define TURN_KEY  "/stead/restarts/kube-apiserver"
@@ -78,22 +80,43 @@ static int end_turn_if_ready(struct fleet *f, struct err *e)
     return fleet_remove_file(TURN_FILE, e);
 }
 
+/* Reads what the running API server is known to have. After a boot, that is the present text. */
+static int read_known(struct fleet *f, const char *path, const char *now, const char **ret,
+                      struct err *e)
+{
+    const int r = fleet_read_file(f, path, ret, e);
+
+    if (r != -ENOENT)
+        return r;
+    *ret = now;
+    return fleet_write_file(f, path, now, 0600, NULL, e);
+}
+
 int api_cas_follow(struct fleet *f, struct err *e)
 {
-    const char *known, *now = f->roster.settings.ca;
+    const char *cas = f->roster.settings.ca, *authorizers = "";
+    const char *known_cas = "", *known_authorizers = "";
 
     if (!settings_have_kubernetes(&f->roster.settings))
         return 0;
-    const int r = fleet_read_file(f, KNOWN_CAS_FILE, &known, e);
+    int r = fleet_read_file(f, KUBE_AUTHORIZERS_FILE, &authorizers, e);
+    if (r < 0 && r != -ENOENT)
+        return r;
+    r = read_known(f, KNOWN_CAS_FILE, cas, &known_cas, e);
+    r = r ?: read_known(f, KNOWN_AUTHORIZERS_FILE, authorizers, &known_authorizers, e);
     if (r < 0)
-        return r == -ENOENT ? fleet_write_file(f, KNOWN_CAS_FILE, now, 0600, NULL, e) : r;
-    if (has_same_cas(f, known, now))
-        return end_turn_if_ready(f, e);
+        return r;
+    const bool denies_more = kubernetes_denies_more(&f->a, known_authorizers, authorizers);
+    /* A Node that has got its logins back leaves the copy, so that its next suspension counts. */
+    if (has_same_cas(f, known_cas, cas) && !denies_more)
+        return fleet_write_file(f, KNOWN_AUTHORIZERS_FILE, authorizers, 0600, NULL, e)
+                   ?: end_turn_if_ready(f, e);
     if (!may_restart(f))
         return 0;
     return fleet_write_file(f, TURN_FILE, "", 0600, NULL, e)
                ?: unit_queue(f, UNIT_TRY_RESTART, "stead-kube-apiserver", e)
-               ?: fleet_write_file(f, KNOWN_CAS_FILE, now, 0600, NULL, e);
+               ?: fleet_write_file(f, KNOWN_CAS_FILE, cas, 0600, NULL, e)
+               ?: fleet_write_file(f, KNOWN_AUTHORIZERS_FILE, authorizers, 0600, NULL, e);
 }
 
 bool api_cas_are_behind(struct fleet *f)

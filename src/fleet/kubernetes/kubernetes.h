@@ -64,6 +64,8 @@ int kubernetes_remove_files(struct fleet *f, struct err *e);
 /* Has this server's API server deny the requests of the roster's suspended machines and of their
  * pods. Returns 0 or the failure to write a file. */
 int kubernetes_write_authorizers(struct fleet *f, struct err *e);
+/* Compares two texts of that file, and returns whether `now` denies a Node that `old` does not. */
+bool kubernetes_denies_more(struct arena *a, const char *old, const char *now);
 /* Returns the response to every request for KUBE_DENY_ROUTE. */
 struct json *kubernetes_denial(struct arena *a);
 

@@ -4,6 +4,7 @@
  * Kubernetes cannot revoke a certificate, and only a webhook can deny a read. So each server lists
  * the suspended Nodes in the match condition of a webhook that denies everything, and its API
  * server reloads that file. No other request reaches the webhook, and its failure is a denial too.
+ * A watch is authorized only when it begins, so api_cas.h then restarts the API server.
  */
 #include "fleet/kubernetes/kubernetes.h"
 
@@ -71,20 +72,42 @@ static const char *webhook_kubeconfig(struct fleet *f)
 }
 /* clang-format on */
 
+/* Returns the names of the Nodes that the text of an authorizers file denies, as an array. */
+static struct json *listed_nodes(struct arena *a, const char *text)
+{
+    const char *start = strstr(text, LIST_START);
+    struct json *names = json_arr(a);
+
+    for (const char *at = start ? start + strlen(LIST_START) : "", *end;
+         *at == '\'' && (end = strstr(at + 1, "',")); at = end + 2)
+        json_add(names, json_fmt(a, "%.*s", (int)(end - at - 1), at + 1));
+    return names;
+}
+
+bool kubernetes_denies_more(struct arena *a, const char *old, const char *now)
+{
+    const struct json *known = listed_nodes(a, old), *listed = listed_nodes(a, now);
+
+    json_each (name, listed)
+        if (!text_array_has(known, text_copy(a, name->text)))
+            return true;
+    return false;
+}
+
 /* Lists the suspended Nodes, and the removed ones of the old file until a new machine takes their
  * name. Kubernetes deletes a removed Node's pods only after a while, and until then would give it
  * their Secrets again. */
 static const char *denied_nodes(struct fleet *f, const char *old)
 {
-    const char *nodes = "", *start = strstr(old, LIST_START);
+    const struct json *listed = listed_nodes(&f->a, old);
+    const char *nodes = "";
     size_t removed = 0;
 
     roster_each (m, &f->roster)
         if (machine_is_suspended(m))
             nodes = text_fmt(&f->a, "%s'%s',", nodes, m->name);
-    for (const char *at = start ? start + strlen(LIST_START) : "", *end;
-         *at == '\'' && (end = strstr(at + 1, "',")); at = end + 2) {
-        const char *name = text_copy(&f->a, slice_of(at + 1, (size_t)(end - at - 1)));
+    json_each (item, listed) {
+        const char *name = text_copy(&f->a, item->text);
         if (!roster_find_name(&f->roster, name) && removed++ < REMOVED_MAX)
             nodes = text_fmt(&f->a, "%s'%s',", nodes, name);
     }
