@@ -120,6 +120,19 @@ def test_a_grub_machine_is_learnt_with_its_initrd_and_without_its_passwords(tpm)
     assert "Warning" not in trust(tpm, "check", "--key public", 1)
 
 
+GRUB = [(8, b"kernel_cmdline: ro"), (9, b"/initrd.img")]
+
+
+@pytest.mark.parametrize("events, flags, gap", [
+    ([], "", "initrd and kernel command line, because this boot"), ([(12, b"ro")], "", "initrd, because this boot"),
+    (GRUB, "--pcrs 4,7", "initrd and kernel command line, because it lacks"), (GRUB, "--pcrs 4,9", "kernel command line, because it lacks"),
+    (GRUB, "", None), ([(9, b"initrd")], "", None), ([(11, b".linux")], "--pcrs 4,7", None)])
+def test_learn_warns_if_no_pcr_covers_the_command_line_or_the_initrd(tpm, events, flags, gap):
+    boot(tpm, b"kernel", events)
+    said = trust(tpm, "learn", flags)
+    assert f"admits any {gap}" in said if gap else "admits any" not in said
+
+
 def test_a_loader_that_measures_only_the_command_line_is_learnt_with_a_warning(tpm):
     boot(tpm, b"systemd-boot", [(8, b"root=/dev/sda2")])
     assert "admits any initrd" in trust(tpm, "learn")

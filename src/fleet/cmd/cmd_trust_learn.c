@@ -242,6 +242,34 @@ static int add_release(struct fleet *f, const struct options *o, struct tpm_poli
     return 0;
 }
 
+/* Warns if the entry admits any initrd or kernel command line. Only the whole boot shows whether
+ * the kernel came in a unified image, which contains both and which PCR 4 therefore covers. */
+static void warn_of_gaps(const struct tpm_release *release, const struct tpm_pcrs *boot)
+{
+    const uint32_t programs = 1U << 4, commands = 1U << 8, inputs = 1U << 9;
+    const uint32_t image = 1U << 11, added_line = 1U << 12;
+    const uint32_t used = tpm_pcrs_measured(boot), kept = tpm_pcrs_measured(&release->pcrs);
+    const bool has_image = used & image && kept & (image | programs);
+    /* Where no loader measures the command line, the kernel adds it to PCR 9. */
+    const uint32_t line = used & (commands | added_line) ?: inputs;
+    const bool lacks_line = !has_image && !(kept & line);
+    /* policy_file_review warns of an entry that has PCR 8 without PCR 9. */
+    const bool lacks_initrd = !has_image && !(kept & (inputs | commands));
+    const char *gap = lacks_line ? "kernel command line" : "initrd";
+
+    if (lacks_line && lacks_initrd)
+        gap = "initrd and kernel command line";
+    if (lacks_line || lacks_initrd)
+        fprintf(stderr, "Warning: the release '%s' admits any %s, because %s.\n", release->name,
+                gap,
+                used & ~kept & (commands | inputs | image | added_line)
+                    ? "it lacks one of the PCRs 8, 9, 11 and 12: delete it, and learn it again "
+                      "without --pcrs"
+                    : "this boot measures too little into the PCRs 8, 9, 11 and 12: delete it, and "
+                      "learn it "
+                      "again with a unified kernel image, or with a GRUB that has its module tpm");
+}
+
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
@@ -281,6 +309,8 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (r == 0 && o->ek_ca)
         r = add_cas(f, &policy, o->ek_ca, e);
     r = r ?: policy_file_write(f, args[0], &policy, NULL, e);
+    if (r == 0)
+        warn_of_gaps(&release, &claim.pcrs);
     if (r == 0)
         printf("%s lists the TPM %.12s for a %s, and the release '%s'.\n", args[0], claim.ek_text,
                role_names[machine->server ? ROLE_SERVER : ROLE_WORKER], release.name);
