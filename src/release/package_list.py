@@ -56,4 +56,6 @@ def with_needs(packages: list[str], names_of_debs: list[str], encrypt: bool = Fa
     """Returns the packages to install, in an order that does not depend on the order of the list."""
     names = {package.partition("=")[0] for package in packages} | set(names_of_debs)
     defaults = [name for name, pattern in UNLESS_LISTED.items() if not any(re.fullmatch(pattern, other) for other in names)]
+    if "chrony" in names:  # NTS verifies the time server's certificate, and recommended packages are not installed.
+        defaults.append("ca-certificates")
     return sorted({*packages, *({*FOR_BOOTING, *(FOR_ENCRYPTING if encrypt else ()), *defaults} - names)})

@@ -2,7 +2,7 @@
 import pytest
 
 from harness.fleet import found, refusal
-from harness.machines import Machines
+from harness.machines import Machine, Machines
 
 # It keeps the objects in memory, and lists two on a page.
 STORE = """
@@ -36,17 +36,22 @@ server.serve_forever()
 AWS = "AWS_ENDPOINT_URL=https://127.0.0.1:9000 AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=key AWS_CA_BUNDLE=/opt/store.pem"
 
 
+def start_store(a: Machine) -> None:
+    """Starts the store, and gives the fleet all of its settings but the CA."""
+    a.sh("""cd /opt; cat >store.py
+        openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout store.key -out store.pem -subj /CN=store \
+            -addext subjectAltName=IP:127.0.0.1
+        systemd-run python3 /opt/store.py
+        stead config set backup-s3-endpoint https://127.0.0.1:9000; stead config set backup-to s3://backups/site
+        echo id:key | stead config set backup-s3-credentials -""", stdin=STORE)
+    a.until("curl -sSf --cacert /opt/store.pem https://127.0.0.1:9000/backups/site/notes.txt")
+
+
 @pytest.mark.slow
 def test_a_store_with_a_private_ca_takes_backups_and_lists_them() -> None:
     with Machines() as machines:
         _, a = found(machines, servers="a", workers="", options=["--services=none"])
-        a.sh("""cd /opt; cat >store.py
-            openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout store.key -out store.pem -subj /CN=store \
-                -addext subjectAltName=IP:127.0.0.1
-            systemd-run python3 /opt/store.py
-            stead config set backup-s3-endpoint https://127.0.0.1:9000; stead config set backup-to s3://backups/site
-            echo id:key | stead config set backup-s3-credentials -""", stdin=STORE)
-        a.until("curl -sSf --cacert /opt/store.pem https://127.0.0.1:9000/backups/site/notes.txt")
+        start_store(a)
         assert "certificate" in refusal(a, "stead backup")
         a.sh("stead config set backup-s3-ca-file /opt/store.pem; systemctl start stead-backup")
         newest = a.sh("stead backup").rpartition("/")[2]

@@ -110,6 +110,13 @@ def test_a_backup_is_downloaded_in_pieces(site):
     assert site.ada.sh(f"sha256sum <{name}") == site.a.sh(f"sha256sum </var/backups/stead/{name}")
 
 
+def test_with_a_key_only_encrypted_backups_are_downloaded(site):
+    site.ada.sh("openssl rand -hex 32 | tee backup.key | stead config set backup-key -")
+    name = site.ada.sh("stead backup")
+    assert name.endswith(".tar.enc") and "is complete" in site.ada.sh(f"stead backup --verify {name} --key-file backup.key")
+    site.ada.sh("stead config unset backup-key")
+
+
 def test_settings_are_changed_and_audited_without_their_secrets(site):
     ada, secret = site.ada, "cat >/dev/null\n# hush-hush"
     ada.sh("stead config set backup-command -", stdin=secret)

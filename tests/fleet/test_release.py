@@ -66,6 +66,8 @@ def test_what_booting_needs_yields_to_the_list():
     assert {"linux-image-amd64", "systemd", "busybox"} <= set(package_list.with_needs([], []))
     wanted = package_list.with_needs(["systemd=252-1", "busybox-static"], ["linux-image-6.1-ours"])
     assert "systemd=252-1" in wanted and not {"linux-image-amd64", "systemd", "busybox"} & set(wanted)
+    with_chrony = package_list.with_needs(["chrony"], [])
+    assert "ca-certificates" in with_chrony and "systemd-timesyncd" not in with_chrony
 
 
 def test_ids_do_not_depend_on_the_order_of_installation():

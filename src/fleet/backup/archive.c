@@ -25,7 +25,8 @@ struct stream {
     struct arena *a;
     int fd;
     int64_t time_s;
-    const char *sums; /* The checksum lines of the files so far. */
+    const char *sums;              /* The checksum lines of the files so far. */
+    struct encryption *encryption; /* It is NULL for a plain file. */
 };
 
 static const char *hex_of(struct arena *a, const uint8_t sum[SHA256_BYTES])
@@ -41,8 +42,11 @@ static void add_sum(struct stream *s, const char *name, const uint8_t sum[SHA256
     s->sums = text_fmt(s->a, "%s%s  %s\n", s->sums, hex_of(s->a, sum), name);
 }
 
-static int read_exactly(int fd, void *to, size_t n, struct err *e)
+/* fd is the archive, or a plain file beside it. */
+static int read_exactly(struct stream *s, int fd, void *to, size_t n, struct err *e)
 {
+    if (s->encryption && fd == s->fd)
+        return encryption_read(s->encryption, to, n, e);
     for (size_t done = 0; done < n;) {
         const ssize_t got = read(fd, (uint8_t *)to + done, n - done);
         if (got < 0 && errno != EINTR)
@@ -54,10 +58,11 @@ static int read_exactly(int fd, void *to, size_t n, struct err *e)
     return 0;
 }
 
-static int write_bytes(int fd, const void *p, size_t n, struct err *e)
+static int write_bytes(struct stream *s, int fd, const void *p, size_t n, struct err *e)
 {
+    if (s->encryption && fd == s->fd)
+        return encryption_write(s->encryption, slice_of(p, n), e);
     const int r = file_write_fd(fd, slice_of(p, n));
-
     return r < 0 ? err_set(e, r, "write") : 0;
 }
 
@@ -71,7 +76,7 @@ static int copy(struct stream *s, const char *name, int from, int to, uint64_t s
 
     while (r == 0 && size) {
         const size_t n = (size_t)MIN(size, (uint64_t)CHUNK_BYTES);
-        r = read_exactly(from, chunk, n, e) ?: to < 0 ? 0 : write_bytes(to, chunk, n, e);
+        r = read_exactly(s, from, chunk, n, e) ?: to < 0 ? 0 : write_bytes(s, to, chunk, n, e);
         if (r == 0)
             EVP_DigestUpdate(hash, chunk, n);
         size -= n;
@@ -88,17 +93,17 @@ static int write_header(struct stream *s, const char *name, uint64_t size, struc
     uint8_t header[TAR_BLOCK];
 
     tar_head(name, size, (uint64_t)s->time_s, header);
-    return write_bytes(s->fd, header, sizeof header, e);
+    return write_bytes(s, s->fd, header, sizeof header, e);
 }
 
 static int write_text(struct stream *s, const char *name, struct slice text, struct err *e)
 {
-    const int r = write_header(s, name, text.n, e) ?: write_bytes(s->fd, text.p, text.n, e);
+    const int r = write_header(s, name, text.n, e) ?: write_bytes(s, s->fd, text.p, text.n, e);
     uint8_t sum[SHA256_BYTES];
 
     sha256(text, sum);
     add_sum(s, name, sum);
-    return r ?: write_bytes(s->fd, zeros, tar_padding(text.n), e);
+    return r ?: write_bytes(s, s->fd, zeros, tar_padding(text.n), e);
 }
 
 static int write_snapshot(struct stream *s, const char *dir, const char *name, struct err *e)
@@ -110,14 +115,17 @@ static int write_snapshot(struct stream *s, const char *dir, const char *name, s
         return err_set(e, -errno, "open %s/%s", dir, name);
     const uint64_t size = (uint64_t)st.st_size;
     const int r = write_header(s, name, size, e) ?: copy(s, name, fd, s->fd, size, e);
-    return r ?: write_bytes(s->fd, zeros, tar_padding(size), e);
+    return r ?: write_bytes(s, s->fd, zeros, tar_padding(size), e);
 }
 
-int archive_write(struct arena *a, int fd, const struct manifest *m, const char *dir, struct err *e)
+int archive_write(struct arena *a, int fd, const struct encryption_key *key,
+                  const struct manifest *m, const char *dir, struct err *e)
 {
     const struct machine outsider = {.name = "", .role = ROLE_WORKER};
     struct json *obj = text_object(a, "release", stead_version, "server", m->server, NULL);
-    struct stream s = {a, fd, m->time_s, ""};
+    cleanup_encryption struct encryption *encryption = NULL;
+    int r = key ? encryption_create(fd, key, &encryption, e) : 0;
+    struct stream s = {a, fd, m->time_s, "", encryption};
 
     json_set_cstr(obj, "version", json_i64(a, m->has_logs ? FORMAT_VERSION_LOGS : FORMAT_VERSION));
     json_set_cstr(obj, "time_s", json_i64(a, m->time_s));
@@ -127,20 +135,21 @@ int archive_write(struct arena *a, int fd, const struct manifest *m, const char 
         json_set_cstr(obj, "etcd_limits", json_clone(a, m->etcd_limits));
     if (m->lacks_revocations)
         json_set_cstr(obj, "lacks_revocations", json_bool(a, true));
-    int r = write_text(&s, MANIFEST, json_text(a, obj), e);
+    r = r ?: write_text(&s, MANIFEST, json_text(a, obj), e);
     r = r ?: write_snapshot(&s, dir, ARCHIVE_ETCD, e);
     if (r == 0 && m->roster.settings.storage == STORAGE_RAFT)
         r = write_snapshot(&s, dir, ARCHIVE_VAULT, e);
     if (r == 0 && m->has_logs)
         r = write_snapshot(&s, dir, ARCHIVE_LOGS, e);
-    return r ?: write_text(&s, SUMS, slice_str(s.sums), e) ?: write_bytes(fd, zeros, sizeof zeros, e);
+    r = r ?: write_text(&s, SUMS, slice_str(s.sums), e) ?: write_bytes(&s, fd, zeros, sizeof zeros, e);
+    return r == 0 && encryption ? encryption_finish(encryption, e) : r;
 }
 
 static int read_header(struct stream *s, const char *name, uint64_t *ret_size, struct err *e)
 {
     uint8_t header[TAR_BLOCK];
     struct slice found;
-    const int r = read_exactly(s->fd, header, sizeof header, e);
+    const int r = read_exactly(s, s->fd, header, sizeof header, e);
 
     if (r == 0 && (tar_read_head(header, &found, ret_size) <= 0 || !slice_eq_str(found, name)))
         return err_say(e, ERR_DATA_DAMAGED, "the file is damaged where %s should begin", name);
@@ -152,7 +161,7 @@ static int skip(struct stream *s, size_t n, struct err *e)
     uint8_t room[sizeof zeros];
 
     assert(n <= sizeof room);
-    return read_exactly(s->fd, room, n, e);
+    return read_exactly(s, s->fd, room, n, e);
 }
 
 static int read_text(struct stream *s, const char *name, uint64_t size, struct slice *ret,
@@ -164,7 +173,7 @@ static int read_text(struct stream *s, const char *name, uint64_t size, struct s
         return err_say(e, ERR_DATA_DAMAGED, "the file is damaged: %s is too large", name);
     uint8_t *text = arena_alloc(s->a, (size_t)size + 1);
     assert(text);
-    const int r = read_exactly(s->fd, text, (size_t)size, e) ?: skip(s, tar_padding(size), e);
+    const int r = read_exactly(s, s->fd, text, (size_t)size, e) ?: skip(s, tar_padding(size), e);
     if (r < 0)
         return r;
     *ret = slice_of(text, (size_t)size);
@@ -180,7 +189,7 @@ static int read_manifest(struct stream *s, struct manifest *ret, struct err *e)
     uint64_t size = 0;
     int r = read_header(s, MANIFEST, &size, e);
 
-    if (r == ERR_DATA_DAMAGED)
+    if (r == ERR_DATA_DAMAGED && !s->encryption)
         return err_say(e, ERR_FORMAT,
                        "this is no file of 'stead backup'; if it was compressed or encrypted, undo "
                        "that first");
@@ -224,17 +233,17 @@ static int read_snapshot(struct stream *s, const char *name, const char *wanted,
     return r ?: skip(s, tar_padding(size), e);
 }
 
-int archive_read(struct arena *a, int fd, const char *name, const char *dir, struct manifest *ret,
-                 struct err *e)
+int archive_read(struct arena *a, int fd, const struct encryption_key *key, const char *name,
+                 const char *dir, struct manifest *ret, struct err *e)
 {
-    struct stream s = {a, fd, .sums = ""};
+    cleanup_encryption struct encryption *encryption = NULL;
+    int r = encryption_open(fd, key, &encryption, e);
+    struct stream s = {a, fd, .sums = "", .encryption = encryption};
     struct slice stored = {0};
     uint8_t sum[SHA256_BYTES];
     uint64_t size = 0;
 
-    if (lseek(fd, 0, SEEK_SET) < 0)
-        return err_set(e, -errno, "seek");
-    int r = read_manifest(&s, ret, e) ?: read_snapshot(&s, ARCHIVE_ETCD, name, dir, e);
+    r = r ?: read_manifest(&s, ret, e) ?: read_snapshot(&s, ARCHIVE_ETCD, name, dir, e);
     if (r == 0 && ret->roster.settings.storage == STORAGE_RAFT)
         r = read_snapshot(&s, ARCHIVE_VAULT, name, dir, e);
     if (r == 0 && ret->has_logs)
@@ -251,8 +260,8 @@ int archive_read(struct arena *a, int fd, const char *name, const char *dir, str
     return 0;
 }
 
-int archive_read_file(struct arena *a, const char *path, const char *name, const char *dir,
-                      struct manifest *ret, struct err *e)
+int archive_read_file(struct arena *a, const char *path, const struct encryption_key *key,
+                      const char *name, const char *dir, struct manifest *ret, struct err *e)
 {
     cleanup_close int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     struct stat st;
@@ -261,7 +270,7 @@ int archive_read_file(struct arena *a, const char *path, const char *name, const
         return err_set(e, -errno, "open %s", path);
     if (!S_ISREG(st.st_mode))
         return err_say(e, ERR_FORMAT, "%s is no regular file", path);
-    const int r = archive_read(a, fd, name, dir, ret, e);
+    const int r = archive_read(a, fd, key, name, dir, ret, e);
     return r < 0 ? err_wrap(e, r, "%s", path) : 0;
 }
 

@@ -14,7 +14,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     arena_init(&a, ARENA_MAX);
     assert(fd >= 0 && file_write_fd(fd, slice_of(data, size)) == 0);
-    const int r = archive_read(&a, fd, NULL, NULL, &m, &e);
+    /* An encrypted file is read with the key of zeros. */
+    const struct encryption_key zeros = {0};
+    const bool has_key = slice_starts(slice_of(data, size), SLICE_LIT("stead"));
+    const int r = archive_read(&a, fd, has_key ? &zeros : NULL, NULL, NULL, &m, &e);
     if (r < 0)
         assert((r == ERR_FORMAT || r == ERR_DATA_DAMAGED) && *e.msg);
     else

@@ -7,7 +7,9 @@
 #include "base/clock.h"
 #include "base/process.h"
 #include "fleet/backup/archive.h"
+#include "fleet/backup/backup_key.h"
 #include "fleet/backup/s3.h"
+#include "fleet/config/keys.h"
 
 /* The backup command runs in bash, because Debian 12's sh has no pipefail. */
 #define SHELL "/bin/bash"
@@ -103,6 +105,12 @@ static int send_to_s3(struct fleet *f, int fd, const char *name, struct err *e)
     return r;
 }
 
+bool offsite_is_set(const struct settings *s)
+{
+    return settings_shared(s, "backup-to").n ||
+           json_get(config_scope(s, CONFIG_SECRETS), "backup-command");
+}
+
 int offsite_send(struct fleet *f, const char *dir, const char *name, struct err *e)
 {
     static const struct {
@@ -110,8 +118,12 @@ int offsite_send(struct fleet *f, const char *dir, const char *name, struct err 
         int (*send)(struct fleet *f, int fd, const char *name, struct err *e);
     } destinations[] = {{"backup-to", send_to_s3}, {"backup-command", send_to_command}};
     const char *path = text_fmt(&f->a, "%s/%s", dir, name);
-    int first = 0;
 
+    if (!offsite_is_set(&f->roster.settings))
+        return 0;
+    int first = backup_key_check_leaving(f, name, e);
+    if (first < 0)
+        return err_wrap(e, first, "the file is saved, but not copied");
     for (size_t i = 0; i < ARRAY_LEN(destinations); i++) {
         struct err why = {0};
         cleanup_close int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -129,7 +141,6 @@ int offsite_send(struct fleet *f, const char *dir, const char *name, struct err 
 static int find_backups(struct arena *a, const struct s3_store *store, const char *location, int fd,
                         struct json **ret, struct err *e)
 {
-    const size_t time_chars = strlen("20270101T000000Z.tar");
     struct json *found = NULL;
     const int r = s3_list_backups(a, store, location, fd, &found, e);
 
@@ -143,8 +154,7 @@ static int find_backups(struct arena *a, const struct s3_store *store, const cha
         return err_say(e, ERR_USAGE, NAME_ONE "; %s has none", location);
     json_each (item, found) {
         const char *name = text_copy(a, item->text);
-        json_set_cstr(*ret, text_fmt(a, "%s %s", name + item->text.n - time_chars, name),
-                      json_cstr(a, name));
+        json_set_cstr(*ret, text_fmt(a, "%s %s", strrchr(name, '-') + 1, name), json_cstr(a, name));
     }
     json_sort(*ret);
     return 0;
@@ -215,8 +225,8 @@ static int store_of_settings(struct arena *a, const struct json *settings, struc
     return *ret->credentials ? 0 : err_say(e, ERR_USAGE, "the settings lack backup-s3-credentials");
 }
 
-int offsite_fetch(struct arena *a, const struct json *settings, const char **path, int *ret_fd,
-                  struct err *e)
+int offsite_fetch(struct arena *a, const struct json *settings, const struct encryption_key *key,
+                  const char **path, int *ret_fd, struct err *e)
 {
     const struct slice prefix = slice_trim(json_get_str(settings, "backup-to"), "/");
     const bool wants_newest = !*path;
@@ -248,7 +258,7 @@ int offsite_fetch(struct arena *a, const struct json *settings, const char **pat
             return r;
     }
     r = s3_get(a, &store, *path, fd, e)
-            ?: archive_read(a, fd, NULL, NULL, &(struct manifest){0}, e);
+            ?: archive_read(a, fd, key, NULL, NULL, &(struct manifest){0}, e);
     if (r == ERR_CONFIG && names_one && !strstr(slash, ".tar"))
         return err_say(e, r, "%s: %s; with a slash at its end, the backups there are listed", *path,
                        e->msg);

@@ -91,7 +91,7 @@ static int unpack(struct fleet *f, const struct restoring *from, const char *nam
 
     if (r < 0)
         return err_set(e, r, "make %s", scratch);
-    r = archive_read_file(&f->a, from->path, name, scratch, &m, e);
+    r = archive_read_file(&f->a, from->path, from->key, name, scratch, &m, e);
     if (r < 0)
         return r;
     if (strcmp(m.digest, from->manifest.digest) != 0)

@@ -15,6 +15,7 @@
 
 struct restoring {
     const char *path;
+    const struct encryption_key *key; /* It is NULL unless the backup is encrypted. */
     struct manifest manifest;
     /* The unseal keys as an array, which is empty until the operator has given them. */
     struct json *shares;

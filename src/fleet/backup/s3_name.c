@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 
+#include "fleet/backup/archive.h"
 #include "wire/http/http_url.h"
 
 #define ALNUM "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -112,8 +113,8 @@ int s3_read_listing(struct arena *a, const char *body, struct json *keys, const 
         return err_say(e, ERR_MALFORMED, "the store's response is no list of objects");
     for (const char *key; (key = next_element(a, &rest, "<Key>"));) {
         const char *slash = strrchr(key, '/');
-        if (is_plain_path(key) &&
-            fnmatch("stead-*-????????T??????Z.tar", slash ? slash + 1 : key, 0) == 0)
+        if (is_plain_path(key) && fnmatch("stead-*-????????T??????Z" ARCHIVE_SUFFIX_GLOB,
+                                          slash ? slash + 1 : key, FNM_EXTMATCH) == 0)
             json_add(keys, json_cstr(a, key));
     }
     rest = body;

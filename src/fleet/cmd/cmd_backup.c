@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "cli/text_table.h"
 #include "fleet/backup/archive.h"
+#include "fleet/backup/backup_key.h"
 #include "fleet/backup/offsite.h"
 #include "fleet/backup/snapshot.h"
 #include "fleet/client/etcd.h"
@@ -15,6 +16,7 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/cluster/upkeep.h"
 #include "fleet/cmd/command.h"
+#include "fleet/config/store.h"
 #include "fleet/core/level.h"
 #include "fleet/kubernetes/secrets.h"
 #include "fleet/machine/service.h"
@@ -25,8 +27,10 @@
 #include "fleet/trust/trust.h"
 
 #define DEFAULT_DIR "/var/backups/stead"
-#define DIGIT2      "[0-9][0-9]"
-#define TIME_GLOB   DIGIT2 DIGIT2 DIGIT2 DIGIT2 "T" DIGIT2 DIGIT2 DIGIT2 "Z"
+/* The snapshots of an encrypted backup wait here, because --dir may be on another machine. */
+#define LOCAL_SCRATCH STATE_DIR "/backup.part"
+#define DIGIT2        "[0-9][0-9]"
+#define TIME_GLOB     DIGIT2 DIGIT2 DIGIT2 DIGIT2 "T" DIGIT2 DIGIT2 DIGIT2 "Z"
 /* A backup leaves this much disk space free. etcd and vault refuse writes below 64 MiB, and they
  * may share the disk with the backups. */
 #define SPARE_BYTES (UINT64_C(128) * 1024 * 1024)
@@ -36,7 +40,7 @@
 #define LOCK_WAIT_MS 600000
 
 struct options {
-    char *dir, *verify;
+    char *dir, *verify, *key_file, *extract;
     uint64_t keep;
     bool without_quorum;
 };
@@ -47,6 +51,8 @@ static const struct opt table[] = {
     OPT_U64("keep", struct options, keep, .min = 1, .help = "afterwards, remove this server's backups of this fleet from the directory, except so many of the newest (default: remove none)"),
     OPT_BOOL("without-quorum", struct options, without_quorum, .help = "save what this server has, although it cannot tell whether that is current"),
     OPT_STR("verify", struct options, verify, .arg = "FILE", .help = "make no backup, and check this one; it works on any machine, and needs room in $TMPDIR or /var/tmp"),
+    OPT_STR("key-file", struct options, key_file, .arg = "FILE", .help = "for --verify: a file with the backup-key of an encrypted backup"),
+    OPT_STR("extract", struct options, extract, .arg = "DIR", .help = "for --verify: make this directory, and leave the snapshots in it"),
     OPT_END,
 };
 /* clang-format on */
@@ -55,7 +61,9 @@ struct backup {
     const struct options *options;
     const char *dir;
     const char *prefix;  /* The common prefix of the names of this server's backups. */
-    const char *scratch; /* A directory in dir, which has the file until it is verified. */
+    const char *staging; /* A directory in dir, which has the file until it is verified. */
+    const char *scratch; /* The directory for the snapshots: staging, or LOCAL_SCRATCH. */
+    const struct encryption_key *key;
     struct manifest manifest;
     const char *name;
     int64_t size;
@@ -76,20 +84,22 @@ static const char *time_text(struct fleet *f, int64_t time_s, bool for_name)
     return text_fmt(&f->a, "%s", text);
 }
 
-static int verify_in(struct fleet *f, const char *name, const char *scratch, struct err *e)
+static int verify_in(struct fleet *f, const struct options *o, const char *scratch, struct err *e)
 {
+    const struct encryption_key *key = NULL;
     struct manifest m = {0};
     int64_t revision = 0;
-    const char *path = name;
+    const char *name = o->verify, *path = name;
     cleanup_close int fetched = -1;
-    int r = offsite_fetch(&f->a, NULL, &path, &fetched, e);
+    int r = backup_key_given(f, o->key_file, NULL, &key, e);
 
-    r = r ?: archive_read_file(&f->a, path, ARCHIVE_ETCD, scratch, &m, e);
+    r = r ?: offsite_fetch(&f->a, NULL, key, &path, &fetched, e);
+    r = r ?: archive_read_file(&f->a, path, key, ARCHIVE_ETCD, scratch, &m, e);
     r = r ?: snapshot_verify_etcd(f, scratch, &revision, e);
     if (r == 0 && revision != m.revision)
         r = err_say(e, ERR_DATA_DAMAGED, "%s has the snapshot of another revision", name);
     if (r == 0 && m.roster.settings.storage == STORAGE_RAFT)
-        r = archive_read_file(&f->a, path, ARCHIVE_VAULT, scratch, &m, e)
+        r = archive_read_file(&f->a, path, key, ARCHIVE_VAULT, scratch, &m, e)
                 ?: snapshot_verify_vault(f, scratch, e);
     if (r < 0)
         return r;
@@ -99,22 +109,26 @@ static int verify_in(struct fleet *f, const char *name, const char *scratch, str
     return 0;
 }
 
-static int verify(struct fleet *f, const char *path, struct err *e)
+static int verify(struct fleet *f, const struct options *o, struct err *e)
 {
+    if (o->extract && mkdir(o->extract, 0700) < 0)
+        return err_set(e, -errno, "make %s", o->extract);
     const char *tmp = getenv("TMPDIR");
     cleanup_free char *scratch =
-        xasprintf("%s/stead-backup-XXXXXX", tmp && *tmp ? tmp : "/var/tmp");
+        o->extract ? xstrdup(o->extract)
+                   : xasprintf("%s/stead-backup-XXXXXX", tmp && *tmp ? tmp : "/var/tmp");
 
-    if (!mkdtemp(scratch))
+    if (!o->extract && !mkdtemp(scratch))
         return err_set(e, -errno, "make %s", scratch);
-    const int r = verify_in(f, path, scratch, e);
-    (void)file_remove_all(AT_FDCWD, scratch);
+    const int r = verify_in(f, o, scratch, e);
+    if (r < 0 || !o->extract)
+        (void)file_remove_all(AT_FDCWD, scratch);
     return r;
 }
 
 /* Checks the free disk space. Each snapshot exists twice for a moment: alone, and in the archive or
  * in its verification. */
-static int check_room(struct fleet *f, const struct backup *b, int64_t etcd_bytes, struct err *e)
+static int check_room(struct fleet *f, const char *dir, int64_t etcd_bytes, struct err *e)
 {
     char have_text[TEXT_BYTES_MAX], need_text[TEXT_BYTES_MAX];
     struct stat vault = {0};
@@ -122,14 +136,15 @@ static int check_room(struct fleet *f, const struct backup *b, int64_t etcd_byte
 
     if (f->roster.settings.storage == STORAGE_RAFT)
         (void)stat(text_fmt(&f->a, "%s/store.db", f->vault_dir), &vault);
-    if (statvfs(b->dir, &fs) < 0)
-        return err_set(e, -errno, "look at %s", b->dir);
+    if (statvfs(dir, &fs) < 0)
+        return err_set(e, -errno, "look at %s", dir);
     const uint64_t have = (uint64_t)fs.f_bavail * fs.f_frsize;
     const uint64_t need = 2 * (uint64_t)(etcd_bytes + vault.st_blocks * 512) + SPARE_BYTES;
     if (have >= need)
         return 0;
-    return err_say(e, -ENOSPC, "%s has %s free, and a backup needs %s: make room, or give --dir",
-                   b->dir, text_bytes(have, have_text), text_bytes(need, need_text));
+    return err_say(e, -ENOSPC, "%s has %s free, and a backup needs %s: make room%s", dir,
+                   text_bytes(have, have_text), text_bytes(need, need_text),
+                   strcmp(dir, STATE_DIR) == 0 ? "" : ", or give --dir");
 }
 
 static int refresh(struct fleet *f, const struct backup *b, struct err *e)
@@ -141,13 +156,21 @@ static int refresh(struct fleet *f, const struct backup *b, struct err *e)
     return r;
 }
 
+/* Fetches the key from vault if the agent has not done so yet. */
+static int get_key(struct fleet *f, struct backup *b, struct err *e)
+{
+    if (!b->options->without_quorum && backup_key_of_fleet(f, &b->key, e) < 0)
+        (void)config_copy_secrets(f, e);
+    return backup_key_of_fleet(f, &b->key, e);
+}
+
 /* Checks that this server's etcd member is current. A member that is cut off would save old data,
  * and those backups would displace the good ones. */
 static int check_member(struct fleet *f, void *backup, struct err *e)
 {
-    const struct backup *b = backup;
+    struct backup *b = backup;
     cleanup_response Etcdserverpb__StatusResponse *status = NULL;
-    const int r = etcd_status(f, LOOPBACK, &status, e) ?: etcd_is_second(f, LOOPBACK, e);
+    int r = etcd_status(f, LOOPBACK, &status, e) ?: etcd_is_second(f, LOOPBACK, e);
 
     if (r > 0)
         return err_say(e, ERR_CONFIG, "this server's " SECOND_ETCD);
@@ -157,7 +180,8 @@ static int check_member(struct fleet *f, void *backup, struct err *e)
         return err_say(e, ERR_NO_LEADER,
                        "etcd has no leader, so this server's data may be old; --without-quorum "
                        "saves it all the same");
-    return check_room(f, b, status->dbsize, e) ?: refresh(f, b, e);
+    r = check_room(f, b->dir, status->dbsize, e) ?: refresh(f, b, e) ?: get_key(f, b, e);
+    return r == 0 && b->key ? check_room(f, STATE_DIR, status->dbsize, e) : r;
 }
 
 /* Finds out whether vault has revocations that etcd lacks. Without a quorum the backup is the last
@@ -216,7 +240,7 @@ static void save_logs(struct fleet *f, struct backup *b)
 
 static int pack(struct fleet *f, struct backup *b, struct err *e)
 {
-    const char *part = text_fmt(&f->a, "%s/backup.tar", b->scratch);
+    const char *part = text_fmt(&f->a, "%s/backup.tar", b->staging);
     const char *path = text_fmt(&f->a, "%s/%s", b->dir, b->name);
     cleanup_close int fd = open(part, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     struct manifest read_back;
@@ -225,17 +249,22 @@ static int pack(struct fleet *f, struct backup *b, struct err *e)
         return err_set(e, -errno, "make %s", part);
     b->manifest.roster = f->roster;
     b->manifest.etcd_limits = service_etcd_limits(f);
-    int r = archive_write(&f->a, fd, &b->manifest, b->scratch, e);
+    int r = archive_write(&f->a, fd, b->key, &b->manifest, b->scratch, e);
     if (r == 0 && fsync(fd) < 0)
         r = err_set(e, -errno, "sync");
     b->size = lseek(fd, 0, SEEK_CUR);
     /* Drop the file from the page cache, so that the verification reads the disk. */
     (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    r = r ?: archive_read(&f->a, fd, NULL, NULL, &read_back, e);
+    r = r ?: archive_read(&f->a, fd, b->key, NULL, NULL, &read_back, e);
     if (r < 0)
         return err_wrap(e, r, "%s", part);
     r = rename(part, path) < 0 ? -errno : file_sync_parent(AT_FDCWD, path);
     return r < 0 ? err_set(e, r, "make %s", path) : 0;
+}
+
+static const char *suffix(const struct backup *b)
+{
+    return b->key ? ".tar" ENCRYPTED_SUFFIX : ".tar";
 }
 
 /* A backup's name has its time in whole seconds. If that name exists, this waits for the next
@@ -244,7 +273,8 @@ static void choose_name(struct fleet *f, struct backup *b)
 {
     for (;; poll(NULL, 0, 250)) {
         b->manifest = (struct manifest){.time_s = fleet_now_s(), .server = f->self.name};
-        b->name = text_fmt(&f->a, "%s-%s.tar", b->prefix, time_text(f, b->manifest.time_s, true));
+        b->name = text_fmt(&f->a, "%s-%s%s", b->prefix, time_text(f, b->manifest.time_s, true),
+                           suffix(b));
         if (access(text_fmt(&f->a, "%s/%s", b->dir, b->name), F_OK) < 0)
             return;
     }
@@ -270,12 +300,17 @@ static void restore_copies(struct fleet *f, struct backup *b)
 static int attempt(struct fleet *f, void *backup, struct err *e)
 {
     struct backup *b = backup;
-    /* A backup that was killed may have left the scratch directory behind. */
-    int r = file_remove_tree(AT_FDCWD, b->scratch, e) ?: check_member(f, b, e);
+    /* A backup that was killed may have left its directories behind. */
+    int r =
+        file_remove_tree(AT_FDCWD, b->staging, e) ?: file_remove_tree(AT_FDCWD, LOCAL_SCRATCH, e);
 
+    r = r ?: check_member(f, b, e);
     if (r < 0)
         return r;
-    if (mkdir(b->scratch, 0700) < 0)
+    b->scratch = b->key ? LOCAL_SCRATCH : b->staging;
+    if (mkdir(b->staging, 0700) < 0)
+        return err_set(e, -errno, "make %s", b->staging);
+    if (b->key && mkdir(b->scratch, 0700) < 0)
         return err_set(e, -errno, "make %s", b->scratch);
     if (!b->options->without_quorum)
         restore_copies(f, b);
@@ -285,6 +320,7 @@ static int attempt(struct fleet *f, void *backup, struct err *e)
         save_logs(f, b);
     r = r ?: pack(f, b, e);
     (void)file_remove_all(AT_FDCWD, b->scratch);
+    (void)file_remove_all(AT_FDCWD, b->staging);
     return r;
 }
 
@@ -300,7 +336,7 @@ static int make(struct fleet *f, struct backup *b, struct err *e)
         return err_set(e, r ?: -errno, "make the directory %s", given);
     b->dir = text_fmt(&f->a, "%s", dir);
     b->prefix = text_fmt(&f->a, "stead-%s-%s", f->roster.settings.id, f->self.name);
-    b->scratch = text_fmt(&f->a, "%s/.%s.part", dir, b->prefix);
+    b->staging = text_fmt(&f->a, "%s/.%s.part", dir, b->prefix);
     return fleet_retry(f, WAIT_S, attempt, b, e);
 }
 
@@ -313,7 +349,7 @@ static int by_name(const struct dirent **a, const struct dirent **b)
  * once ahead does not cost the current backups. The file `spared` stays in any case. */
 static int remove_old(struct fleet *f, const struct backup *b, const char *spared, struct err *e)
 {
-    const char *pattern = text_fmt(&f->a, "%s-" TIME_GLOB ".tar", b->prefix);
+    const char *pattern = text_fmt(&f->a, "%s-" TIME_GLOB ARCHIVE_SUFFIX_GLOB, b->prefix);
     cleanup_free struct dirent **entries = NULL;
     int n = scandir(b->dir, &entries, NULL, by_name), r = 0;
     uint64_t kept = 1;
@@ -323,8 +359,9 @@ static int remove_old(struct fleet *f, const struct backup *b, const char *spare
     while (n--) {
         cleanup_free struct dirent *entry = entries[n];
         const char *path = text_fmt(&f->a, "%s/%s", b->dir, entry->d_name);
-        if (fnmatch(pattern, entry->d_name, 0) == 0 && strcmp(entry->d_name, b->name) < 0 &&
-            ++kept > b->options->keep && strcmp(path, spared) != 0)
+        if (fnmatch(pattern, entry->d_name, FNM_EXTMATCH) == 0 &&
+            strcmp(entry->d_name, b->name) < 0 && ++kept > b->options->keep &&
+            strcmp(path, spared) != 0)
             r = fleet_remove_file(path, e) ?: r;
     }
     return r;
@@ -396,7 +433,7 @@ static int check_cas(struct fleet *f, struct err *e)
 static int set_aside(struct fleet *f, const char *path, const struct backup *b,
                      const struct err *why, struct err *e)
 {
-    const char *aside = text_fmt(&f->a, "%s/%s-without-ca.tar", b->dir, b->prefix);
+    const char *aside = text_fmt(&f->a, "%s/%s-without-ca%s", b->dir, b->prefix, suffix(b));
 
     if (rename(path, aside) < 0)
         return err_set(e, -errno, "rename %s", path);
@@ -444,11 +481,14 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     struct backup b = {o};
 
     if (o->verify && (o->dir || o->keep || o->without_quorum))
-        return err_say(e, ERR_USAGE, "--verify takes no other option");
+        return err_say(e, ERR_USAGE,
+                       "--verify takes no other option than --key-file and --extract");
+    if (!o->verify && (o->key_file || o->extract))
+        return err_say(e, ERR_USAGE, "--key-file and --extract are only for --verify");
     if (o->keep && o->without_quorum)
         return err_say(e, ERR_USAGE, "a backup --without-quorum displaces none: leave out --keep");
     if (o->verify)
-        return verify(f, o->verify, e);
+        return verify(f, o, e);
     int r = unit_check_system(e) ?: fleet_load_member(f, ROLE_SERVER, e);
     cleanup_close int lock = r < 0 ? r : fleet_lock("backup", LOCK_WAIT_MS, e);
     if (lock < 0)
@@ -465,7 +505,8 @@ static int run_remote(struct fleet *f, const void *options, char **args, struct 
 
     if (o->keep || o->without_quorum)
         return err_say(e, ERR_USAGE, "--keep and --without-quorum work only on a server");
-    return o->verify ? run(f, o, args, e) : backup_remotely(f, o->dir ?: ".", e);
+    return o->verify || o->key_file || o->extract ? run(f, o, args, e)
+                                                  : backup_remotely(f, o->dir ?: ".", e);
 }
 
 const struct command command_backup = {
@@ -475,7 +516,8 @@ const struct command command_backup = {
         "this on a server; stead-backup.timer does so on each, every six hours. After 'stead "
         "login', it downloads a new backup to --dir or the current directory.\n\n"
         "The file has etcd's keys in clear, and vault's secrets sealed. 'stead restore' needs it "
-        "and the unseal keys.\n\n"
+        "and the unseal keys. If backup-key is set, the whole file is encrypted, and that key is "
+        "needed too.\n\n"
         "With 'stead config set', backup-to or backup-command copies each file off the machine. If "
         "that fails, the file stays and the exit status is 1.\n\n"
         "--verify also takes s3://BUCKET/KEY. It then reads AWS_ACCESS_KEY_ID, "

@@ -2,6 +2,7 @@
 #include <poll.h>
 
 #include "base/clock.h"
+#include "fleet/backup/backup_key.h"
 #include "fleet/backup/offsite.h"
 #include "fleet/client/api.h"
 #include "fleet/client/host.h"
@@ -24,7 +25,7 @@
 #define DIRECTORY_MARK   "/restored-"
 
 struct options {
-    char *name, *address, *kubernetes, *settings;
+    char *name, *address, *kubernetes, *settings, *key_file;
     bool set_data_aside, force, dry_run;
 };
 
@@ -34,6 +35,7 @@ static const struct opt table[] = {
     OPT_STR("address", struct options, address, .arg = "IP", .help = "where the other machines reach this one (default: an old server's address if it has one, or else its address on the default route)"),
     OPT_STR("kubernetes", struct options, kubernetes, .arg = "DIR", .help = "where this machine has Kubernetes' programs (default: as on the fleet's servers)"),
     OPT_STR("settings", struct options, settings, .arg = "FILE", .help = "a file for 'stead config load' that names the S3 store; without another argument, its newest backup is restored"),
+    OPT_STR("key-file", struct options, key_file, .arg = "FILE", .help = "a file with the backup-key of an encrypted backup (default: that of --settings)"),
     OPT_BOOL("set-data-aside", struct options, set_data_aside, .help = "go on although this machine's etcd or vault has data, which then stays unused in its directory"),
     OPT_BOOL("force", struct options, force, .help = "go on although an etcd of an unknown fleet listens at an old server's address, or the backup's time is in the future"),
     OPT_DRY_RUN(struct options),
@@ -220,8 +222,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
     if (args[0] ? args[1] != NULL : !o->settings)
         return err_say(e, ERR_USAGE, "expected FILE; 'stead restore --help' has more");
     int r = o->settings ? settings_file_read(f, o->settings, &settings, e) : 0;
-    r = r ?: load(f, &goal, e) ?: offsite_fetch(&f->a, settings, &from.path, &fetched, e);
-    r = r ?: archive_read_file(&f->a, from.path, NULL, NULL, &from.manifest, e);
+    r = r ?: backup_key_given(f, o->key_file, settings, &from.key, e);
+    r = r ?: load(f, &goal, e) ?: offsite_fetch(&f->a, settings, from.key, &from.path, &fetched, e);
+    r = r ?: archive_read_file(&f->a, from.path, from.key, NULL, NULL, &from.manifest, e);
     if (r < 0)
         return r;
     if (fleet_now_s() < m->time_s - CERT_BACKDATE_S && !o->force)

@@ -2,6 +2,7 @@
 
 #include "base/opt.h"
 #include "base/utf8.h"
+#include "fleet/backup/backup_key.h"
 #include "fleet/backup/offsite.h"
 #include "fleet/backup/s3_name.h"
 #include "fleet/config/service_keys.h"
@@ -46,6 +47,7 @@ const struct config_key config_keys[] = {
     {FIREWALL_PORTS_KEY, "further ports that a closed firewall opens to everybody: 25,1194/udp", closed_check_ports, .by_role = true},
     {FIREWALL_CLIENTS_KEY, "addresses and networks to which a closed firewall opens all ports", closed_check_clients, .by_role = true},
     {WIREGUARD_KEY, "whether the pods' traffic between machines is encrypted: true or false", check_bool},
+    {BACKUP_KEY, "the key that encrypts backups: 64 hexadecimal digits, or none", backup_key_check, .secret = true},
     {"backup-to", "where backups are copied to: s3://BUCKET/PREFIX", s3_location_check},
     {"backup-s3-endpoint", "the URL of the S3 store", s3_endpoint_check},
     {"backup-s3-region", "the region of the S3 store", s3_region_check},

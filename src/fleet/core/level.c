@@ -15,6 +15,11 @@ static const struct change {
     {LEVEL_CANARIES, LEVEL_HAS_VULCAND,
      "'stead status' has the load balancers connect to the pods that their backends list, and is "
      "degraded if one cannot be reached."},
+    {LEVEL_SUSPENDS_ONE, LEVEL_SUSPENDS,
+     "A single machine that fails attestation is suspended also in a fleet of two or three."},
+    {LEVEL_BACKUP_KEY, LEVEL_IS_TRUSTED,
+     "No backup is copied off site or downloaded until you have set backup-key, as "
+     "docs/guides/fleet-backups.md describes."},
     {1, 0, "apt refuses to go back to release 0.4 or earlier."},
 };
 

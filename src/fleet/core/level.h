@@ -16,12 +16,18 @@
 #define LEVEL_CANARIES      1 /* The agents store a secret and a name for the probes. */
 #define LEVEL_HOST_OWNERS   1 /* In a new cluster, a host name belongs to one namespace. */
 #define LEVEL_POLICY_FIELDS 1 /* A trust policy may have the fields that trust/trusted.c lists. */
-#define LEVEL_AUDIT_LEDGER                                                                         \
-    1 /* A trusted fleet rotates rkt's logs, and its backups hold the copies. */
-#define LEVEL_NEWEST 1
+#define LEVEL_AUDIT_LEDGER  1 /* A trusted fleet rotates rkt's logs, and backs up the copies. */
+#define LEVEL_SUSPENDS_ONE  1 /* One failing machine is suspended in a fleet of any size. */
+#define LEVEL_BACKUP_KEY    1 /* No backup leaves a trusted fleet before backup-key is set. */
+#define LEVEL_NEWEST        1
 
 /* What decides whether a change concerns a fleet. */
-enum level_fact { LEVEL_HAS_SKYDNS = 1 << 0, LEVEL_HAS_VULCAND = 1 << 1 };
+enum level_fact {
+    LEVEL_HAS_SKYDNS = 1 << 0,
+    LEVEL_HAS_VULCAND = 1 << 1,
+    LEVEL_SUSPENDS = 1 << 2,
+    LEVEL_IS_TRUSTED = 1 << 3,
+};
 
 /* Returns a line for each change between that level and the newest, for a fleet with these facts.
  * Each line ends with a newline. The result is "" if there is no higher level. */

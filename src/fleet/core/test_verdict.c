@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
+#include "fleet/core/level.h"
 
 #define MACHINES  1000
 #define SERVERS   SERVERS_MAX
@@ -39,7 +40,8 @@ static void found(size_t servers, size_t machines)
     memset(&w, 0, sizeof w);
     arena_init(&w.a, ARENA_MAX);
     w.servers = servers;
-    w.roster = (struct roster){{.trust.required = true}, w.machines, machines};
+    w.roster =
+        (struct roster){{.trust.required = true, .level = LEVEL_NEWEST}, w.machines, machines};
     for (size_t i = 0; i < machines; i++)
         w.machines[i] = (struct machine){text_fmt(&w.a, "m%zu", i), "", "",
                                          i < servers ? ROLE_SERVER : ROLE_WORKER};
@@ -161,9 +163,11 @@ static void a_mass_failure_and_its_end_suspend_nobody(void **state)
 {
     static const struct {
         size_t servers, machines, first, failing, suspended;
-    } cases[] = {{1, 1, 0, 1, 0}, {1, 9, 0, 1, 0}, {2, 9, 0, 1, 0}, {3, 3, 0, 1, 0},
-                 {3, 4, 0, 1, 1}, {3, 9, 0, 2, 0}, {5, 9, 0, 2, 2}, {3, 9, 3, 2, 2},
-                 {3, 9, 3, 3, 0}, {3, 9, 0, 9, 0}, {3, 12, 1, 3, 1}};
+    } cases[] = {{1, 1, 0, 1, 0}, {1, 9, 0, 1, 0}, {2, 9, 0, 1, 0}, {3, 3, 0, 1, 1},
+                 {3, 3, 0, 2, 0}, {1, 3, 1, 1, 1}, {1, 3, 1, 2, 0}, {1, 2, 1, 1, 1},
+                 {2, 2, 0, 1, 0}, {2, 3, 0, 1, 0}, {3, 4, 0, 1, 1}, {3, 9, 0, 2, 0},
+                 {5, 9, 0, 2, 2}, {3, 9, 3, 2, 2}, {3, 9, 3, 3, 0}, {3, 9, 0, 9, 0},
+                 {3, 12, 1, 3, 1}};
 
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         found(cases[i].servers, cases[i].machines);
@@ -175,6 +179,56 @@ static void a_mass_failure_and_its_end_suspend_nobody(void **state)
             assert_true(suspended_after(2) <= cases[i].suspended);
         }
     }
+}
+
+static void a_fleet_of_three_suspends_only_from_its_level_on(void **state)
+{
+    found(3, 3);
+    w.roster.settings.level = LEVEL_SUSPENDS_ONE - 1;
+    respond(0, 1, VERDICT_REFUSED);
+    assert_int_equal(suspended_after(100), 0);
+    w.roster.settings.level = LEVEL_SUSPENDS_ONE;
+    assert_int_equal(suspended_after(9), 0);
+    assert_int_equal(suspended_after(2), 1);
+}
+
+/* Gives each machine the result that its digit in `digits` names, to the base 3. */
+static void respond_by_digits(size_t digits)
+{
+    static const enum verdict results[] = {VERDICT_PASSED, VERDICT_SILENT, VERDICT_REFUSED};
+
+    for (size_t m = 0; m < w.roster.n; m++, digits /= 3)
+        respond(m, 1, results[digits % 3]);
+}
+
+/* Three machines go through every pair of states, and then one of three servers may die. Most
+ * servers must keep their logins throughout, and the right policy must restore all that live. */
+static void a_fleet_of_three_never_locks_its_operator_out(void **state)
+{
+    const size_t states = 27;
+    size_t suspensions = 0;
+
+    for (size_t variant = 0; variant < 4; variant++)
+        for (size_t pair = 0; pair < states * states; pair++) {
+            found(MIN(variant + 1, (size_t)3), 3);
+            configure("3m");
+            for (size_t minute = 0; minute < 10; minute++) {
+                respond_by_digits(minute < 5 ? pair / states : pair % states);
+                const size_t suspended = suspended_after(1);
+                assert_true(suspended <= 1 && 2 * verdict_tally(&w.roster).n_judges > w.servers);
+                suspensions += suspended;
+            }
+            respond(0, 3, VERDICT_PASSED);
+            if (variant == 3) {
+                w.down[0] = true;
+                respond(0, 1, VERDICT_SILENT);
+            }
+            suspended_after(6);
+            for (size_t m = 0; m < 3; m++)
+                if (!w.down[m] && machine_logins(&w.machines[m]) != LOGINS_ACTIVE)
+                    fail_msg("variant %zu, pair %zu: m%zu: %s", variant, pair, m, problem(m));
+        }
+    assert_true(suspensions > 1000);
 }
 
 static void a_suspension_waits_until_the_others_have_passed_again(void **state)
@@ -334,6 +388,8 @@ int main(void)
         cmocka_unit_test(silence_or_a_restart_ends_no_refusal),
         cmocka_unit_test(one_server_decides_nothing),
         cmocka_unit_test(a_mass_failure_and_its_end_suspend_nobody),
+        cmocka_unit_test(a_fleet_of_three_suspends_only_from_its_level_on),
+        cmocka_unit_test(a_fleet_of_three_never_locks_its_operator_out),
         cmocka_unit_test(a_suspension_waits_until_the_others_have_passed_again),
         cmocka_unit_test(suspension_is_the_operators_choice),
         cmocka_unit_test(lost_votes_restore_nobody),

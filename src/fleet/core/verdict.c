@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/duration.h"
+#include "fleet/core/level.h"
 
 #define PERIOD_MS UINT64_C(300000)
 /* A silent machine misses at least this many challenges before its suspension. */
@@ -128,7 +129,7 @@ static bool verdict_fails(const struct tally *t, const struct machine *m)
 
 struct tally verdict_tally(const struct roster *r)
 {
-    struct tally t = {0};
+    struct tally t = {.level = r->settings.level};
 
     roster_each_server (m, r)
         if (!m->removing && !machine_is_suspended(m) && t.n_judges < SERVERS_MAX)
@@ -199,7 +200,8 @@ const char *verdict_problem(struct arena *a, const struct tally *t, const struct
 
 bool verdict_within_limits(const struct tally *t, const struct machine *m)
 {
-    const bool few_machines_fail = 3 * t->failing < t->machines;
+    const bool fails_alone = t->failing == 1 && t->level >= LEVEL_SUSPENDS_ONE;
+    const bool few_machines_fail = fails_alone || 3 * t->failing < t->machines;
     const bool few_servers_fail = 2 * t->failing_servers < t->servers;
 
     if (m->role == ROLE_SERVER)

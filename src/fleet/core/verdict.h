@@ -58,6 +58,7 @@ struct tally {
     /* The numbers of machines and of servers that are silent, refused or suspended. */
     size_t failing, failing_servers;
     size_t suspended;
+    int64_t level; /* The fleet's level. */
 };
 
 /* Checks a value of SUSPEND_KEY. Returns 0 or ERR_USAGE. */
@@ -87,8 +88,9 @@ enum verdict verdict_of(const struct tally *t, const struct machine *m);
 const char *verdict_reason(struct arena *a, const struct tally *t, const struct machine *m);
 /* Says why m does not count as attested, or returns "". */
 const char *verdict_problem(struct arena *a, const struct tally *t, const struct machine *m);
-/* Whether so few machines fail that m may be suspended: less than a third of the fleet, and for a
- * server less than half of the servers. Otherwise the policy or the network is the likely cause. */
+/* Whether so few machines fail that m may be suspended: one alone or less than a third of the
+ * fleet, and for a server less than half of the servers. Otherwise the policy or the network is the
+ * likely cause. */
 bool verdict_within_limits(const struct tally *t, const struct machine *m);
 
 /* Records the result of a challenge. */

@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/out_file.h"
 #include "fleet/backup/archive.h"
+#include "fleet/backup/backup_key.h"
 #include "fleet/client/unit.h"
 #include "fleet/remote/requests.h"
 #include "fleet/remote/session.h"
@@ -41,9 +42,9 @@ int backup_serve(struct fleet *f, const struct request *rq, struct json **ret, s
 
 static int check_name(struct fleet *f, const char *name, struct err *e)
 {
-    const char *pattern = text_fmt(&f->a, "stead-%s-*.tar", f->roster.settings.id);
+    const char *pattern = text_fmt(&f->a, "stead-%s-*" ARCHIVE_SUFFIX_GLOB, f->roster.settings.id);
 
-    if (fnmatch(pattern, name, 0) != 0 ||
+    if (fnmatch(pattern, name, FNM_EXTMATCH) != 0 ||
         strcmp(name, person_safe_name(&f->a, slice_str(name))) != 0)
         return err_say(e, ERR_USAGE, "this is not the name of a backup of this fleet");
     return 0;
@@ -54,7 +55,7 @@ int backup_serve_piece(struct fleet *f, const struct request *rq, struct json **
     const char *name = text_member(rq->a, rq->body, "file");
     const char *last = text_member(rq->a, report_last_backup(f), "file"),
                *slash = strrchr(last, '/');
-    const int r = check_name(f, name, e);
+    const int r = check_name(f, name, e) ?: backup_key_check_leaving(f, name, e);
 
     if (r < 0 || !slash)
         return r ?: err_say(e, ERR_USAGE, "this server has no backup");
@@ -117,11 +118,15 @@ int backup_remotely(struct fleet *f, const char *dir, struct err *e)
         return r;
     const int64_t size = json_get_i64(made, "size", 0);
     struct download d = {name, 0, out.fd};
-    fprintf(stderr, "[2/2] download %" PRId64 " bytes from %s, and verify them\n", size,
-            f->roster.machines->name);
+    const bool is_encrypted = encryption_has_suffix(name);
+    fprintf(stderr, "[2/2] download %" PRId64 " bytes from %s, %s\n", size,
+            f->roster.machines->name,
+            is_encrypted ? "which --verify checks with the key" : "and verify them");
     while (r == 0 && d.offset < size)
         r = fleet_retry(f, RESUME_WAIT_S, fetch_piece, &d, e);
-    r = r ?: archive_read(&f->a, out.fd, NULL, NULL, &manifest, e) ?: out_file_finish(&out, e);
+    if (r == 0 && !is_encrypted)
+        r = archive_read(&f->a, out.fd, NULL, NULL, NULL, &manifest, e);
+    r = r ?: out_file_finish(&out, e);
     if (r < 0)
         return r;
     puts(path);

@@ -223,10 +223,11 @@ int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
     r = r ?: attestation_check_disk(&roster->settings, c, e);
     if (r < 0)
         return r;
-    if (tpm_policy_match(p, c->ek_hash, &c->pcrs, who->now_s, &release, e) < 0)
+    const int64_t latest_s = MAX(who->now_s, who->floor_s);
+    if (tpm_policy_match(p, c->ek_hash, &c->pcrs, latest_s, &release, e) < 0)
         return ERR_PERMISSION_DENIED;
     if (roster->settings.trusted && m->role == ROLE_SERVER &&
-        tpm_policy_match(p, NULL, &c->pcrs, who->now_s, &release, e) < 0)
+        tpm_policy_match(p, NULL, &c->pcrs, latest_s, &release, e) < 0)
         return err_say(e, ERR_PERMISSION_DENIED,
                        "a private entry cannot unseal vault: type 'stead trust learn --role "
                        "server' on the machine");

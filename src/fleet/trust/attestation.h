@@ -73,6 +73,7 @@ struct applicant {
     const struct claim *claim; /* NULL if the machine has shown no claim. */
     bool invited;              /* The machine is a member, or has shown a token for its role. */
     int64_t now_s;             /* Since 1970. */
+    int64_t floor_s; /* A release that had expired by this time is refused, whatever now_s is. */
 };
 
 /* Decides whether the policy lets machine m join or get anything secret. If it does so for a claim,

@@ -12,6 +12,7 @@
 #include "fleet/core/verdict.h"
 #include "fleet/kubernetes/kubernetes.h"
 #include "fleet/status/report.h"
+#include "fleet/trust/time_floor.h"
 #include "fleet/trust/trust.h"
 
 /* The limit on new challenges in a round. It reaches MACHINES_MAX machines in half a challenge
@@ -24,6 +25,10 @@
 #define GAP_MAX_MS 20000
 /* After this time a step leaves further writes to the next, so that the roster stays fresh. */
 #define WRITE_BUDGET_MS 1000
+
+/* A time counts as past after so many challenge periods, which is an hour by default. NTP has
+ * corrected a wrong clock by then. */
+#define FLOOR_PERIODS 12
 
 /* A running challenge. It belongs to its thread until `done` is set. */
 struct challenge {
@@ -334,7 +339,7 @@ int challenger_step(struct fleet *f, bool sealed, struct err *e)
             first = err_say(e, r, "machine %s: %s", m->name, why.msg);
     }
     forget_one_removed(&p);
-    return first;
+    return first ?: time_floor_step(f, p.now_ms, FLOOR_PERIODS * p.times.period_ms, e);
 }
 
 int challenger_check_fleet(struct fleet *f, struct err *e)

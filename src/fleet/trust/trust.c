@@ -6,6 +6,7 @@
 #include "fleet/client/api.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/trust/prover.h"
+#include "fleet/trust/time_floor.h"
 
 static bool is_current(struct fleet *f, const char *text)
 {
@@ -141,7 +142,7 @@ int trust_verify_self(struct fleet *f, struct slice subject, struct claim *ret, 
 int trust_decide_by(struct fleet *f, const struct tpm_policy *policy, const struct claim *proven,
                     bool invited, struct machine *m, struct err *e)
 {
-    const struct applicant who = {proven, invited, fleet_now_s()};
+    const struct applicant who = {proven, invited, fleet_now_s(), time_floor_read(f)};
     const struct machine_tpm old = m->tpm;
     const int r = attestation_decide(policy, &f->roster, &who, m, e);
 

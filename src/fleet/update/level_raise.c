@@ -1,9 +1,12 @@
 #include "fleet/update/level_raise.h"
 
 #include "base/version.h"
+#include "fleet/backup/backup_key.h"
+#include "fleet/backup/offsite.h"
 #include "fleet/client/etcd.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/level.h"
+#include "fleet/core/verdict.h"
 #include "fleet/status/report.h"
 
 /* How long transient failures are retried. An election passes within this time. */
@@ -13,7 +16,9 @@ void level_announce(struct fleet *f, FILE *out)
 {
     const struct settings *s = &f->roster.settings;
     const unsigned facts = (settings_have_service(s, "skydns") ? LEVEL_HAS_SKYDNS : 0) |
-                           (settings_have_service(s, "vulcand") ? LEVEL_HAS_VULCAND : 0);
+                           (settings_have_service(s, "vulcand") ? LEVEL_HAS_VULCAND : 0) |
+                           (settings_shared(s, SUSPEND_KEY).n ? LEVEL_SUSPENDS : 0) |
+                           (s->trusted ? LEVEL_IS_TRUSTED : 0);
 
     if (s->level < LEVEL_NEWEST)
         fprintf(out,
@@ -65,6 +70,13 @@ static int try_raise(struct fleet *f, void *raising, struct err *e)
         if (!m->removing && !knows_level(f, m, how->out))
             return 0;
     s.level = LEVEL_NEWEST;
+    if (offsite_is_set(&s) && backup_key_is_missing(&s)) {
+        fprintf(how->out,
+                "The fleet stays at level %" PRId64 ", because its backups would no longer be "
+                "copied off site. Set " BACKUP_KEY ", and type 'stead upgrade' again.\n",
+                f->roster.settings.level);
+        return 0;
+    }
     return how->dry_run ? 0 : registry_put_settings(f, &s, e) ?: registry_refresh(f, NULL, e);
 }
 
