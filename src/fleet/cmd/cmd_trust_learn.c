@@ -257,17 +257,18 @@ static void warn_of_gaps(const struct tpm_release *release, const struct tpm_pcr
     const bool lacks_initrd = !has_image && !(kept & (inputs | commands));
     const char *gap = lacks_line ? "kernel command line" : "initrd";
 
+    if (!lacks_line && !lacks_initrd)
+        return;
     if (lacks_line && lacks_initrd)
         gap = "initrd and kernel command line";
-    if (lacks_line || lacks_initrd)
-        fprintf(stderr, "Warning: the release '%s' admits any %s, because %s.\n", release->name,
-                gap,
-                used & ~kept & (commands | inputs | image | added_line)
-                    ? "it lacks one of the PCRs 8, 9, 11 and 12: delete it, and learn it again "
-                      "without --pcrs"
-                    : "this boot measures too little into the PCRs 8, 9, 11 and 12: delete it, and "
-                      "learn it "
-                      "again with a unified kernel image, or with a GRUB that has its module tpm");
+    fprintf(stderr, "Warning: the release '%s' admits any %s, because ", release->name, gap);
+    if (used & ~kept & (commands | inputs | image | added_line))
+        fprintf(stderr, "it lacks one of the PCRs 8, 9, 11 and 12: delete it, and learn it again "
+                        "without --pcrs.\n");
+    else
+        fprintf(stderr, "this boot measures too little into the PCRs 8, 9, 11 and 12: delete it, "
+                        "and learn it again with a unified kernel image, or with a GRUB that has "
+                        "its module tpm.\n");
 }
 
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
