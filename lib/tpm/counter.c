@@ -101,6 +101,18 @@ int tpm_label_read(struct tpm *t, uint32_t index, uint8_t ret[SHA256_BYTES], str
     return r;
 }
 
+int tpm_label_delete(struct tpm *t, uint32_t index, struct err *e)
+{
+    struct tpm_index nv;
+    const int r = tpm_index_open(t, index, &nv, e);
+
+    if (r < 0)
+        return r == -ENOENT ? 0 : r;
+    const TSS2_RC rc =
+        esys.NV_UndefineSpace(t->context, ESYS_TR_RH_OWNER, nv.tr, ONE_SESSION(ESYS_TR_PASSWORD));
+    return rc ? tpm_fail(t, rc, "delete a label", e) : 0;
+}
+
 int tpm_reset_count(struct tpm *t, uint32_t *ret, struct err *e)
 {
     cleanup_free TPMS_TIME_INFO *now = NULL;

@@ -24,6 +24,8 @@ int tpm_counter_certify(struct tpm *t, struct arena *a, uint32_t index, struct s
 int tpm_label_define(struct tpm *t, uint32_t index, const uint8_t label[SHA256_BYTES],
                      struct err *e);
 int tpm_label_read(struct tpm *t, uint32_t index, uint8_t ret[SHA256_BYTES], struct err *e);
+/* It is no error if the index is free. */
+int tpm_label_delete(struct tpm *t, uint32_t index, struct err *e);
 
 /* Reads the TPM's own count of the machine's boots, which quotes also have (part 3, 29.1). */
 int tpm_reset_count(struct tpm *t, uint32_t *ret, struct err *e);

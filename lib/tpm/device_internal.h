@@ -18,7 +18,8 @@
     X(ReadClock) X(PCR_Read) X(PCR_Extend) X(Quote) X(ActivateCredential) \
     X(CreatePrimary) X(Create) X(Load) X(LoadExternal) X(ReadPublic) X(Unseal) \
     X(StartAuthSession) X(PolicySecret) X(PolicyPCR) X(PolicyAuthorize) X(VerifySignature) \
-    X(NV_DefineSpace) X(NV_ReadPublic) X(NV_Read) X(NV_Increment) X(NV_Certify) X(PolicyNV)
+    X(NV_DefineSpace) X(NV_ReadPublic) X(NV_Read) X(NV_Increment) X(NV_Certify) X(PolicyNV) \
+    X(NV_UndefineSpace)
 #define MU_FUNCTIONS(X) \
     X(TPM2B_PUBLIC_Marshal) X(TPM2B_PUBLIC_Unmarshal) \
     X(TPM2B_PRIVATE_Marshal) X(TPM2B_PRIVATE_Unmarshal) \

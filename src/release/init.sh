@@ -126,9 +126,10 @@ mount_root() {
 # Unlocks the data partition, with programs and modules from the verified root. Some of the modules are for a keyboard, and a kernel may
 # lack some.
 unlock_data() {
-    chroot /sysroot /sbin/modprobe -a -q dm_crypt dm_integrity aesni_intel xts ecb authenc algif_skcipher tpm_crb tpm_tis \
+    chroot /sysroot /sbin/modprobe -a -q dm_crypt dm_integrity aesni_intel xts ecb authenc algif_skcipher loop tpm_crb tpm_tis \
         usbhid hid_generic uhci_hcd ohci_pci hyperv_keyboard || true
     ln -s /dev/mapper/stead-data $STATE/data-open
+    ln -s /dev/mapper/stead-data-old $STATE/data-old
     mkdir -m 700 /run/cryptsetup
     : >$STATE/locked
     PATH=/usr/sbin:/usr/bin /bin/chroot /sysroot /usr/libexec/stead/bin/stead-fleet update unlock

@@ -19,17 +19,39 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(os.geteuid() != 0 or not os.p
 MIB = 1 << 20
 PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 PARTITIONS = ("boot-a", "root-a", "boot-b", "root-b", "data")
-STRACE = ("env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-f", "-o/dev/null")
+STRACE_ALONE = ("env", "ASAN_OPTIONS=detect_leaks=0", "strace", "-o/dev/null")
+STRACE = (*STRACE_ALONE, "-f")
 SECRET = b"the orders of the shop " * 50000
-# A container's kernel may lack the device mapper. This stands in for it, and decrypts only the first block.
+# A container's kernel may lack the device mapper. This stands in for it with files. It decrypts only the first block, except for the old
+# key of a reencryption. What is then written with the new key reaches the disk at the next `dmsetup remove`.
 DMSETUP = """#!/usr/bin/python3
-import sys
+import os, sys
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
+os.chdir("/run/stead-os")
+def cipher(key, at):
+    return Cipher(algorithms.AES(bytes.fromhex(key)), modes.XTS((at // 512).to_bytes(16, "little")))
 if sys.argv[1] == "create":
-    _, _, _, _, key, _, device, offset, *_ = input().split()
-    with open(device, "rb") as disk, open("/run/stead-os/data-open", "wb") as out:
+    table, old = input(), sys.argv[2].endswith("-old")
+    _, sectors, _, _, key, _, device, offset, *_ = table.split()
+    with open(device, "rb") as disk, open("data-old" if old else "data-open", "wb") as out:
         disk.seek(int(offset) * 512)
-        out.write(Cipher(algorithms.AES(bytes.fromhex(key)), modes.XTS(bytes(16))).decryptor().update(disk.read(4096)))
+        out.writelines(cipher(key, at).decryptor().update(disk.read(4096)) for at in range(0, int(sectors) * 512 if old else 1, 4096))
+        out.truncate(int(sectors) * 512)
+    if not old:
+        with open("table", "w") as file:
+            file.write(table)
+elif os.path.exists("data-old"):
+    _, sectors, _, _, key, _, device, offset, *_ = open("table").read().split()
+    with open(device, "r+b") as disk, open("data-open", "rb", buffering=0) as new:
+        for at in range(0, int(sectors) * 512, 4096):
+            try:
+                written = new.seek(at, os.SEEK_DATA) == at
+            except OSError:
+                break
+            if written:
+                disk.seek(int(offset) * 512 + at)
+                disk.write(cipher(key, at).encryptor().update(new.read(4096)))
+    os.remove("data-old")
 """
 INSIDE = """mount -t tmpfs none tmp; mkdir -p tmp/stead; ln -s "$0" tmp/stead/tpm; mount -t overlay -o lowerdir=tmp:/etc none /etc
 mount --bind run /run; mount --bind lib /var/lib; exec "$@" """
@@ -56,8 +78,11 @@ class Machine:
         store(self.top / name, self.signer.release(name, generation=int(name[0])))
         return self.top / name
 
-    def run(self, *words, typed="", prefix=()):
-        return subprocess.run(["unshare", "--mount", "sh", "-ec", INSIDE, self.tpm.path, *prefix, program("stead-fleet"), "update", *words],
+    def run(self, *words, typed="", prefix=(), command="update"):
+        return self.inside(*prefix, program("stead-fleet"), command, *words, typed=typed)
+
+    def inside(self, *words, typed=""):
+        return subprocess.run(["unshare", "--mount", "sh", "-ec", INSIDE, self.tpm.path, *words],
                               cwd=self.top, input=typed, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               env={**os.environ, "PATH": f"{self.top}/bin:{PATH}"})
 
@@ -222,7 +247,7 @@ def test_the_recovery_key_survives_a_missing_and_a_new_tpm(m):
     key, volume = m.key(), (m.os / "volume").read_text().strip()
     assert m.boot("1", "b", typed=key, tpm=False) == "open" and "no TPM" in m.update("status")
     m.tpm.clear()
-    assert m.boot("1", "b") == "locked" and "another TPM" in m.console
+    assert m.boot("1", "b") == "locked" and "another TPM" in m.console and "'stead trust recovery-key NAME'" in m.console
     assert m.boot("1", "b", typed=f"123\n{'0' * 32}\n {key.strip().upper().replace('-', ' ')}\r\n") == "open"
     assert "32 of the digits" in m.console and "reveals no file system" in m.console and key[:9] not in m.console.lower()
     m.update("keep")
@@ -259,3 +284,99 @@ def test_a_damaged_header_and_a_lockout_do_not_stop_a_boot(m):
     m.tpm.kill()
     assert "disable the failing TPM" in m.run("unlock").stdout
     m.tpm.start()
+
+
+def request_change(m):
+    """Returns the new key."""
+    done = m.run("recovery-key", "--change", command="trust")
+    assert done.returncode == 0, done.stdout
+    return done.stdout.splitlines()[0] + "\n"
+
+
+def cut_power_in_change(m, write, path):
+    """Boots until the nth write to that file of /run/stead-os."""
+    m.power_on("1", "b")
+    device = f"{m.loop}p5" if path == "data" else f"/run/stead-os/{path}"
+    done = m.run("unlock", prefix=(*STRACE_ALONE, "-P", device, "-etrace=write", f"-einject=write:signal=KILL:when={write}"))
+    assert m.inside("dmsetup", "remove").returncode == 0
+    return done.returncode != 0
+
+
+def test_a_changed_key_opens_the_disk_and_the_old_one_does_not(m):
+    old, volume, before = m.key(), (m.os / "volume").read_text(), (m.os / "data").read_bytes()
+    m.update("install", m.release("1.1"))
+    assert "an update is under way" in m.run("recovery-key", "--change", command="trust").stdout
+    assert m.boot("1", "b") == "open"
+    new = request_change(m)
+    assert request_change(m) == new != old and m.key() == old and (m.top / "run/reboot-required").exists()
+    m.update("keep")
+    assert "The other slot has none" in m.update("status") and "old recovery key opens the disk until" in m.update("status")
+    assert "has to reboot first" in m.run("install", m.release("1.1")).stdout
+    requested = (m.os / "data").read_bytes()
+    assert m.boot("1", "b") == "open" and m.key() == new and new[:9] not in m.console, m.console
+    assert m.tpm.pcr(14).hex() + "\n" == (m.os / "volume").read_text() != volume and "Warning" not in m.update("status")
+    after = (m.os / "data").read_bytes()
+    assert m.decrypted() == m.plain and all(before[at:at + 16] != after[at:at + 16] for at in range(16 * MIB, len(after), 4096))
+    assert m.boot("1", "b") == "open" and "changing" not in m.console
+    assert m.boot("1", "b", typed=old, tpm=False) == "locked" and "reveals no file system" in m.console
+    assert m.boot("1", "b", typed=new, tpm=False) == "open"
+    # Whoever has the old key can edit an earlier copy of the disk, so that copy must not get the new key.
+    m.header(requested)
+    assert m.boot("1", "b", typed=new + old) == "locked" and "counter has revoked" in m.console
+    assert m.console.count("belongs to another data partition") == 2 and (m.os / "data").read_bytes() == requested
+
+
+def test_a_change_goes_on_after_a_power_cut_at_each_write(m):
+    old, new = m.key(), request_change(m)
+    assert cut_power_in_change(m, 1, "data") and cut_power_in_change(m, 2, "data") and cut_power_in_change(m, 1, "data-open")
+    assert m.boot("1", "b", typed=old, tpm=False) == "locked" and "only the new key can finish it" in m.console
+    # The record of the fourth chunk is torn, and then that chunk itself.
+    assert cut_power_in_change(m, 4, "data")
+    tool("dd", "if=/dev/urandom", f"of={m.os}/data", "bs=1M", "seek=3", "count=1", "conv=fsync")
+    assert cut_power_in_change(m, 2, "data-open")
+    tool("dd", "if=/dev/urandom", f"of={m.os}/data", "bs=1M", "seek=29", "count=1", "conv=fsync")
+    # Each boot writes the marker first. Twelve more records follow, and then the last record, the header, two erasures and two seals.
+    assert cut_power_in_change(m, 14, "data")
+    for write in 3, 4, 5, 6, 2:
+        assert cut_power_in_change(m, write, "data")
+    assert m.boot("1", "b") == "open" and m.key() == new, m.console
+    assert m.decrypted() == m.plain
+
+
+def test_the_new_key_finishes_a_change_after_the_tpm_was_cleared(m):
+    new = request_change(m)
+    assert cut_power_in_change(m, 3, "data-open")
+    m.tpm.clear()
+    assert m.boot("1", "b", typed=new) == "open", m.console
+    m.update("keep")
+    assert m.boot("1", "b") == "open" and m.key() == new and m.decrypted() == m.plain
+
+
+def test_a_change_that_cannot_begin_leaves_the_old_key_and_says_so(m):
+    old, new = m.key(), request_change(m)
+    m.power_on("1", "b")
+    assert m.run("unlock", prefix=(*STRACE, "-P", "/run/stead-os/data-open", "-einject=read:error=EIO:when=5")).returncode == 0
+    m.update("keep")
+    assert "the recovery key was not changed: the disk has a sector that cannot be read" in m.update("status") and m.key() == old
+    assert m.boot("1", "b") == "open" and m.key() == old
+    m.update("install", m.release("1.1"))
+    assert m.boot("1.1", "a", typed=new + old, firmware="another") == "open" and "was abandoned" in m.console
+    assert m.key() == old and m.decrypted() == m.plain
+
+
+def test_a_damaged_request_asks_for_the_old_key(m):
+    old = m.key()
+    request_change(m)
+    m.header(bytes(15 * MIB))
+    assert m.boot("1", "b", typed=old) == "open" and "try the old key" in m.console
+    m.update("keep")
+    assert m.boot("1", "b") == "open" and m.key() == old
+
+
+def test_a_change_that_was_begun_at_the_console_survives_a_power_cut(m):
+    old, new = m.key(), request_change(m)
+    assert m.boot("1", "b", typed=old, firmware="another") == "open"
+    m.update("keep")
+    assert m.boot("1", "b", typed=new) == "open", m.console
+    assert m.boot("1", "b", typed=new, firmware="another") == "open" and "try a newer key" in m.console
+    assert m.decrypted() == m.plain

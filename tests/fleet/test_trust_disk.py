@@ -5,11 +5,14 @@ import re
 import types
 
 import pytest
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
 from harness.apply import catalog, resource
 from harness.eventlog import boot
 from harness.fleet import Fleet, admit, machines_with_tpms, refusal, wait_ready
 from harness.monitored import issue_scraper
+from harness.releases import MANIFEST_BYTES, Signer, store
 from harness.wait import until
 
 pytestmark = pytest.mark.slow
@@ -252,3 +255,46 @@ def test_a_joining_server_is_told_to_keep_its_key_and_deposits_it(site):
     until(lambda: status_of(site, "w")["recovery_key_deposited"], 30)
     assert site.a.sh(f"VAULT_TOKEN={site.fleet.root_token} stead trust recovery-key w") == key_of(b"reinstalled")
     assert [path for path in hiding(site, "w") if "etcd" in path or "vault" in path] == []
+
+
+def boot_release_with(machine, key):
+    """Like boot_with, but with the true PCR 14 of that key, and with all that `recovery-key --change` needs of a release."""
+    machine.sh(f"systemctl stop stead-fleet; rm -f {OS}/next-recovery-key {OS}/pcrs {OS}/disk-warning {DEPOSIT}")
+    boot(machine.tpm, more=[(11, b"section")])
+    # The initrd's command saves the PCRs, and then finds no key for this empty partition.
+    machine.sh(f"cd {OS}; truncate -s 20M data data-open; touch locked; ! stead update unlock </dev/null; rm locked")
+    machine.tpm.extend(14, HKDF(hashes.SHA256(), 32, b"stead-data", b"pcr").derive(bytes.fromhex(key.replace("-", ""))))
+    machine.volume = machine.tpm.pcr(14).hex()
+    machine.sh(f"cd {OS}; echo {machine.volume} >volume; echo {key} >recovery-key; systemctl reset-failed; systemctl start stead-fleet")
+
+
+def test_a_changed_key_is_in_vault_first_and_its_volume_replaces_the_pinned_one(site, tmp_path):
+    a, w, old = site.a, site.w, key_of(b"old")
+    fetch, change = f"VAULT_TOKEN={site.fleet.root_token} stead trust recovery-key w 2>/dev/null", "stead trust recovery-key --change"
+    w.sh("stead leave")
+    manifest = Signer(tmp_path).release("1", generation=1)["release.json"]
+    store(w.root / "release", {"slot": b"a", "generation": b"1", "boot-a": bytes(1 << 17) + manifest.ljust(MANIFEST_BYTES, b"\0"),
+                               "boot-b": bytes(1 << 18)})
+    store(w.root / "release/efivars", {"SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c": bytes([6, 0, 0, 0, 1]),
+                                       "StubPcrKernelImage-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f": b""})
+    w.sh(f"cp -r /release/* {OS}; truncate -s 1M {OS}/root-b")
+    boot_release_with(w, old)
+    admit(a, "two", w)
+    site.fleet.join("worker", w)
+    until(lambda: status_of(site, "w")["recovery_key_deposited"], 30)
+    a.sh("systemctl stop stead-fleet")
+    assert "vault must have the new key first" in refusal(w, change)
+    w.sh(f"test ! -e {OS}/next-recovery-key; cmp -n 15M {OS}/data /dev/zero")
+    a.sh("systemctl start stead-fleet")
+    wait_ready(a, w)
+    assert "pinned another volume" in post_key(site, volume="1" * 64, key=old, replaces="2" * 64)["message"]
+    w.sh("systemctl mask --runtime --now stead-locksmithd")
+    new = w.sh(f"{change} 2>/dev/null")
+    w.sh("rm /run/reboot-required; systemctl unmask --runtime stead-locksmithd; systemctl start stead-locksmithd")
+    until(lambda: a.sh(fetch).split() == [old, new], 30)
+    boot_release_with(w, new)
+    until(lambda: pinned(site, "w") == w.volume and a.sh(fetch) == new, 60)
+    wait_ready(w)
+    current = w.volume
+    boot_release_with(w, old)
+    a.until(f"(stead status || true) | grep 'record has the volume {current[:12]}.* another one'")

@@ -113,6 +113,16 @@ def test_the_servers_need_no_keys_after_a_power_cut_or_for_an_upgrade(site):
     assert site.a.sh("systemctl show -p MainPID stead-vault") != before
 
 
+def test_a_server_with_a_cleared_tpm_returns_and_seals_vaults_key_again(site):
+    b, before = site.b, site.b.sh(f"sha256sum {SEALED_KEY}")
+    b.poweroff()
+    b.tpm.clear()
+    power_on(b)
+    wait_ready(site.a, b)
+    b.until(f"test \"$(sha256sum {SEALED_KEY})\" != '{before}'")
+    cut_power(site.a, b)
+
+
 def test_the_audit_passes_after_a_tpm_was_replaced(site):
     a, w = site.a, site.w
     signed_policy(a, "one", w)

@@ -69,6 +69,24 @@ def test_a_new_tpm_needs_the_recovery_key_once(m):
     assert (m.sh(OWN), m.sh(VOLUME)) == (m.own, volume) and m.key not in m.console()
 
 
+def change_key_through_a_power_cut(m):
+    """Afterwards cryptsetup takes only the new key, and the initrd has measured another volume."""
+    own, old, volume = m.sh(OWN), m.sh("cat /run/stead-os/recovery-key"), m.sh(VOLUME)
+    m.key = m.sh("sync; stead trust recovery-key --change 2>/dev/null")
+    m.reboot(until="MiB have the new key")
+    m.vms("poweroff", m.name)
+    assert b"stead-reencryption" in (disk(m, DATA, 18), disk(m, DATA - 16 * MIB, 18))
+    m.vms("boot", m.name)
+    assert (m.sh(OWN), m.sh("stead trust recovery-key")) == (own, m.key) and m.key != old
+    assert len(set(m.sh(VOLUME).split()) - set(volume.split())) == 1
+    m.sh(f"! echo {old} | cryptsetup open --test-passphrase /run/stead-os/data")
+    m.sh(f"echo {m.key} | cryptsetup open --test-passphrase /run/stead-os/data; cat /dev/mapper/stead-data >/dev/null")
+
+
+def test_the_recovery_key_is_changed_through_a_power_cut(m):
+    change_key_through_a_power_cut(m)
+
+
 def test_an_ended_release_gets_no_data_even_with_the_recovery_key(m):
     m.install("2")
     old_header = disk(m, DATA - 16 * MIB, 16 * MIB)
@@ -98,6 +116,8 @@ def test_with_integrity_a_changed_block_cannot_be_read(m):
     m.vms("poweroff", "n")
     m.vms("boot", "n")
     assert m.sh("hostname; head -c 4M /run/stead-os/root-b | tr -d '\\0' | wc -c") == "n\n0"
+    m.sh("head -c 60M <(yes secret order) >/srv/orders")
+    change_key_through_a_power_cut(m)
     assert m.sh("""modprobe loop; cp /run/stead-os/data /tmp/copy; cryptsetup open /tmp/copy copy </run/stead-os/recovery-key
                    blkid -p -o value -s LABEL /dev/mapper/copy""") == "stead-data"
     m.reboot()

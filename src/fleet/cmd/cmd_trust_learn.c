@@ -114,7 +114,7 @@ static int set_volume(struct tpm_policy_machine *m, const struct claim *claim, s
                        "you have reinstalled the machine that way, delete its \"volume\"");
     if (m->has_volume && memcmp(m->volume, value, sizeof m->volume) != 0)
         fprintf(stderr, "Warning: the policy had another volume for this TPM. Sign it only if you "
-                        "have reinstalled the machine.\n");
+                        "have reinstalled the machine, or changed its recovery key.\n");
     m->has_volume = claim->encrypted;
     memcpy(m->volume, value, sizeof m->volume);
     return 0;

@@ -51,23 +51,34 @@ static int create(struct unlock *u, struct err *e)
     return r ?: disk_erase_first_files(e) ?: disk_bind(u->tpm, &u->secret.key, e);
 }
 
-/* Begins to encrypt a plain partition, but only once the other slot is empty, because an older
- * release could not read the result. Until then it only tests the sealing, so that a trial boot
- * reveals an unfit TPM, and returns -EAGAIN. */
-static int begin_conversion(struct unlock *u, struct err *e)
+/* Counts the installed releases, and gives the largest root image of those that encrypt. */
+static int read_slots(struct unlock *u, unsigned *ret_releases, uint64_t *ret_root_size,
+                      struct err *e)
 {
-    uint64_t root_size = 0;
-    unsigned releases = 0;
-
+    *ret_releases = 0;
+    *ret_root_size = 0;
     for (enum slot slot = 0; slot < SLOTS; slot++) {
         struct release release = {0};
         const int r = slot_read(u->f, UPDATER_OS_DIR, slot, &release, e);
         if (r < 0 && r != ERR_NOT_FOUND)
             return r;
-        releases += r == 0;
-        root_size = MAX(root_size, release.generation ? release.images[IMAGE_ROOT].size : 0);
+        *ret_releases += r == 0;
+        if (release.generation)
+            *ret_root_size = MAX(*ret_root_size, release.images[IMAGE_ROOT].size);
     }
-    int r = disk_check_boot(e) ?: disk_check_room(u->f, root_size, e);
+    return 0;
+}
+
+/* Begins to encrypt a plain partition, but only once the other slot is empty, because an older
+ * release could not read the result. Until then it only tests the sealing, so that a trial boot
+ * reveals an unfit TPM, and returns -EAGAIN. */
+static int begin_conversion(struct unlock *u, struct err *e)
+{
+    uint64_t root_size;
+    unsigned releases;
+    int r = read_slots(u, &releases, &root_size, e);
+
+    r = r ?: disk_check_boot(e) ?: disk_check_room(u->f, root_size, e);
     u->secret.converting = true;
     r = r ?: make_key(u, e) ?: disk_make_header(u->f, &u->secret.key, NEW_HEADER, e);
     r = r ?: seal(u, NEW_HEADER, e) ?: releases == 1 ? 0 : -EAGAIN;
@@ -95,6 +106,51 @@ static int stay_plain(struct unlock *u, const char *obstacle, struct err *e)
     return r ?: write_line(u->f, OS_DISK_WARNING_FILE, warning, e);
 }
 
+/* A request erases the other slot, so a second release means that the machine has gone on with its
+ * old key. That release might not understand a partition that has two keys. */
+static bool has_later_release(struct unlock *u)
+{
+    struct err ignored = {0};
+    unsigned releases;
+    bool marked;
+
+    if (disk_is_marked(&marked, &ignored) < 0 || marked)
+        return false;
+    return read_slots(u, &releases, &(uint64_t){0}, &ignored) == 0 && releases > 1;
+}
+
+/* Changes the volume's key to the one in u->secret, if the disk has a request for that. If the
+ * change cannot begin, the secret gets the old key back. */
+static int reencrypt(struct unlock *u, struct err *e)
+{
+    struct disk_key *key = &u->secret.key, old_key;
+    int r = disk_find_reencryption(key, &old_key, e);
+
+    /* A journal that cannot be read does not lock a whole volume, and disk_open refuses any other.
+     */
+    if (r < 0 && r != ERR_NOT_FOUND)
+        say(e->msg);
+    if (r < 0)
+        return 0;
+    if (has_later_release(u))
+        return err_say(e, ERR_NOT_TRUSTED,
+                       "the change to this key was abandoned, so the old key is current");
+    /* A TPM that is bound to the new key shows that somebody has put back an earlier disk. */
+    if (u->tpm)
+        r = disk_check_binding(u->tpm, &old_key, &(bool){false}, e) ?: disk_unbind(u->tpm, e);
+    if (r < 0)
+        return r;
+    say("changing the recovery key of the data partition; a power cut does no harm");
+    r = disk_publish_key(u->f, key, e) ?: disk_reencrypt(u->f, key, e);
+    if (r != DISK_NOT_BEGUN)
+        return r;
+    const char *warning = text_fmt(&u->f->a, "the recovery key was not changed: %s", e->msg);
+    say(warning);
+    *key = old_key;
+    return write_line(u->f, DISK_OBSTACLE, warning, e)
+               ?: write_line(u->f, OS_DISK_WARNING_FILE, warning, e);
+}
+
 /* Asks for the recovery key at the console. The update service later seals the key again, after the
  * initrd has checked that this release was not retired. */
 static int recover(struct unlock *u, const char *reason, struct err *e)
@@ -105,22 +161,44 @@ static int recover(struct unlock *u, const char *reason, struct err *e)
 
     say(text_fmt(&u->f->a, "the data partition stays locked: %s", reason));
     say("if you do not know why, check the firmware's settings before you type anything");
+    say("in a fleet, 'stead trust recovery-key NAME' on a server prints this machine's key");
     do {
         (void)alarm(PROMPT_S);
         cleanup_free char *typed = ask_secret("Recovery key, or Enter to reboot: ");
         (void)alarm(0);
         if (!*typed)
             return err_say(e, ERR_CANCELED, "no recovery key was given");
-        r = disk_key_parse(slice_str(typed), key)
-                ? disk_open(u->f, key, e)
-                : err_say(e, ERR_NOT_TRUSTED, "a recovery key has 32 of the digits 0-9 and a-f");
+        if (disk_key_parse(slice_str(typed), key))
+            r = reencrypt(u, e) ?: disk_open(u->f, key, e);
+        else
+            r = err_say(e, ERR_NOT_TRUSTED, "a recovery key has 32 of the digits 0-9 and a-f");
         if (r == ERR_NOT_TRUSTED)
             say(e->msg);
     } while (r == ERR_NOT_TRUSTED);
     if (r == 0 && u->tpm)
         r = disk_check_binding(u->tpm, key, &(bool){false}, e);
     r = r ?: disk_publish_key(u->f, key, e) ?: write_line(u->f, DISK_RECOVERED, "", e);
-    return r ?: write_line(u->f, OS_DISK_WARNING_FILE, warning, e);
+    if (r < 0 || access(DISK_OBSTACLE, F_OK) == 0)
+        return r;
+    return write_line(u->f, OS_DISK_WARNING_FILE, warning, e);
+}
+
+/* Opens the volume with a new key that the TPM has unsealed. The TPM stays unbound until that key
+ * is sealed without the right to reencrypt. */
+static int open_with_new_key(struct unlock *u, struct err *e)
+{
+    const struct disk_key *key = &u->secret.key;
+    int r = disk_unbind(u->tpm, e) ?: reencrypt(u, e) ?: disk_open(u->f, key, e);
+
+    /* If the request was damaged, the volume still has the old key. */
+    if (r == ERR_NOT_TRUSTED)
+        return recover(u, "the change of its key cannot go on, so try the old key", e);
+    u->secret.reencrypting = false;
+    r = r ?: disk_publish_key(u->f, key, e);
+    /* If a power cut has kept the request from incrementing the TPM's counter, only a second
+     * sealing revokes its sealed key. */
+    r = r ?: seal(u, DISK_DATA, e) ?: seal(u, DISK_DATA, e);
+    return r ?: disk_bind(u->tpm, key, e);
 }
 
 static int open_encrypted(struct unlock *u, struct err *e)
@@ -130,13 +208,19 @@ static int open_encrypted(struct unlock *u, struct err *e)
 
     if (!u->tpm || disk_unseal(u->f, u->tpm, DISK_DATA, &u->secret, e) < 0)
         return recover(u, text_fmt(&u->f->a, "%s", u->tpm ? e->msg : DISK_NO_TPM), e);
+    if (u->secret.reencrypting)
+        return open_with_new_key(u, e);
     int r = disk_check_binding(u->tpm, key, &bound, e) ?: disk_publish_key(u->f, key, e);
+    const bool is_unbound = r == 0 && !bound;
     if (r == 0 && u->secret.converting) {
         say("encrypting the data partition; a power cut does no harm");
         r = disk_convert(u->f, e);
         u->secret.converting = false;
     }
     r = r ?: disk_open(u->f, key, e);
+    /* This happens after a power cut in a change of the key that was begun at the console. */
+    if (r == ERR_NOT_TRUSTED && is_unbound)
+        return recover(u, "the TPM's key does not open it, so try a newer key", e);
     /* The TPM is bound to the volume last, so a binding proves that no sealed key for a conversion
      * works any longer. */
     return r < 0 || bound ? r : seal(u, DISK_DATA, e) ?: disk_bind(u->tpm, key, e);

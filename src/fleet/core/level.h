@@ -16,6 +16,7 @@
 #define LEVEL_CANARIES      1 /* The agents store a secret and a name for the probes. */
 #define LEVEL_HOST_OWNERS   1 /* In a new cluster, a host name belongs to one namespace. */
 #define LEVEL_POLICY_FIELDS 1 /* A trust policy may have the fields that trust/trusted.c lists. */
+#define LEVEL_NEXT_VOLUME   1 /* A pinned volume can have a successor. */
 #define LEVEL_AUDIT_LEDGER  1 /* A trusted fleet rotates rkt's logs, and backs up the copies. */
 #define LEVEL_SUSPENDS_ONE  1 /* One failing machine is suspended in a fleet of any size. */
 #define LEVEL_BACKUP_KEY    1 /* No backup leaves a trusted fleet before backup-key is set. */

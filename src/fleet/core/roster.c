@@ -82,6 +82,19 @@ static bool is_damaged_flag(const struct json *obj, const char *key)
     return json_get(obj, key) && json_get(obj, key)->kind != JSON_BOOL;
 }
 
+static const char *optional_text(struct arena *a, const struct json *obj, const char *name)
+{
+    return json_get(obj, name) ? text_member(a, obj, name) : NULL;
+}
+
+static void set_optional_text(struct arena *a, struct json *obj, const char *name, const char *text)
+{
+    if (text)
+        json_set_cstr(obj, name, json_cstr(a, text));
+    else
+        json_remove(obj, slice_str(name));
+}
+
 int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct err *e)
 {
     const struct json *tpm = json_get(obj, "tpm");
@@ -102,8 +115,10 @@ int machine_read(struct arena *a, struct json *obj, struct machine *ret, struct 
         ret->tpm =
             (struct machine_tpm){text_member(a, tpm, "ek"), text_member(a, tpm, "release"),
                                  json_get_i64(tpm, "since_s", 0), json_get_i64(tpm, "last_s", 0)};
-    if (json_get(tpm, "volume"))
-        ret->tpm.volume = text_member(a, tpm, "volume");
+    ret->tpm.volume = optional_text(a, tpm, "volume");
+    ret->tpm.replaced_volume = optional_text(a, tpm, "replaced_volume");
+    ret->volume = optional_text(a, obj, "volume");
+    ret->next_volume = optional_text(a, obj, "next_volume");
     if (!is_fingerprint(ret->key) || (tpm && !is_fingerprint(ret->tpm.ek)))
         return err_say(e, ERR_MALFORMED, "the key of machine %s is no fingerprint", ret->name);
     return 0;
@@ -235,7 +250,10 @@ struct json *machine_json(struct arena *a, const struct machine *m)
         json_set_cstr(part, "last_s", json_i64(a, m->tpm.last_s));
         if (m->tpm.volume)
             json_set_cstr(part, "volume", json_cstr(a, m->tpm.volume));
+        set_optional_text(a, part, "replaced_volume", m->tpm.replaced_volume);
     }
+    set_optional_text(a, obj, "volume", m->volume);
+    set_optional_text(a, obj, "next_volume", m->next_volume);
     return obj;
 }
 

@@ -25,6 +25,8 @@ struct machine_tpm {
     const char *ek, *release;
     int64_t since_s, last_s; /* The times of the first and the last quote that it sent unasked. */
     const char *volume; /* PCR 14 in hexadecimal, or NULL until an encrypted volume is pinned. */
+    /* The policy's volume, if a change of the recovery key has replaced it, or else NULL. */
+    const char *replaced_volume;
 };
 
 struct machine {
@@ -39,6 +41,9 @@ struct machine {
     int64_t revision;
     struct json *known; /* The JSON that this was read from, or NULL. */
     struct machine_tpm tpm;
+    /* The encrypted volume that the machine has last reported, and the one that it will have with a
+     * new recovery key. Each may be NULL. */
+    const char *volume, *next_volume;
 };
 
 /* What every machine knows of the fleet's policy. The strings count only if serial is not 0. */

@@ -17,12 +17,18 @@
 
 #define DISK_FILE(name) OS_RUN_DIR "/" name
 #define DISK_DATA       DISK_FILE("data")
+/* The open volume. While its key is changed, it is mapped a second time with the old key. */
+#define DISK_MAPPED     DISK_FILE("data-open")
+#define DISK_MAPPED_OLD DISK_FILE("data-old")
+/* This file has the recovery key to which the next boot will change. The key is never written to
+ * the volume, where the old key would reveal it. */
+#define DISK_NEXT_KEY DISK_FILE("next-recovery-key")
 /* This device exists only with integrity protection. */
 #define DISK_TAGS "/dev/mapper/stead-data-tags"
 /* This file exists if this boot needed the recovery key, and the key has not been sealed again
  * yet. */
 #define DISK_RECOVERED DISK_FILE("recovered")
-/* This file says why this machine's plain partition cannot be encrypted. */
+/* This file says why this machine's partition cannot be encrypted, or get its new key. */
 #define DISK_OBSTACLE DISK_FILE("obstacle")
 
 #define DISK_MIB          ((uint64_t)1024 * 1024)
@@ -42,6 +48,8 @@ int disk_write(const char *path, uint64_t offset, struct slice bytes, struct err
 int disk_probe(enum disk_content *ret, struct err *e);
 /* Writes OS_RECOVERY_KEY_FILE, which the functions below that run cryptsetup need. */
 int disk_publish_key(struct fleet *f, const struct disk_key *key, struct err *e);
+/* Reads OS_RECOVERY_KEY_FILE or DISK_NEXT_KEY. Returns -ENOENT if the file is missing. */
+int disk_read_key(const char *path, struct disk_key *ret, struct err *e);
 /* Maps the volume as /dev/mapper/stead-data. Returns ERR_NOT_TRUSTED if the key reveals no file
  * system, and the volume is then closed. */
 int disk_open(struct fleet *f, const struct disk_key *key, struct err *e);
@@ -64,13 +72,41 @@ int disk_attach_header(struct fleet *f, const char *path, struct err *e);
  * header records. */
 int disk_convert(struct fleet *f, struct err *e);
 
+/* This line replaces the LUKS2 header while a part of the volume has a new key. It only makes
+ * disk_open refuse, so that neither key is used on half of a file system. */
+#define DISK_MARKER "stead-reencryption-1\n"
+int disk_is_marked(bool *ret, struct err *e);
+/* Checks that the key reveals a file system, and that each of its blocks can be read. */
+int disk_check_volume(struct fleet *f, const struct disk_key *key, struct err *e);
+/* Gives the first MiB of a LUKS2 header for the volume as it will be with that published key. */
+int disk_make_rescue_header(struct fleet *f, const struct disk_key *key, uint8_t ret[DISK_MIB],
+                            struct err *e);
+/* Maps the volume as DISK_MAPPED_OLD and as DISK_MAPPED. */
+int disk_map_both(struct fleet *f, const struct disk_key *old_key, const struct disk_key *new_key,
+                  struct err *e);
+int disk_unmap_both(struct err *e);
+
+/* --- reencrypt.c --- */
+
+#define DISK_NOT_BEGUN 1
+
+/* Stores the request to change the open volume's key. Only the new key can read it. */
+int disk_request_reencryption(const struct disk_key *old_key, const struct disk_key *new_key,
+                              struct err *e);
+/* Gives the old key of an unfinished change to new_key, or returns ERR_NOT_FOUND. */
+int disk_find_reencryption(const struct disk_key *new_key, struct disk_key *ret_old, struct err *e);
+/* Carries that change out, also after a power cut, and leaves the volume closed. new_key must be
+ * published. The result DISK_NOT_BEGUN means that all data still have the old key, and e says why.
+ */
+int disk_reencrypt(struct fleet *f, const struct disk_key *new_key, struct err *e);
+
 /* --- seal.c --- */
 
 /* The secret that is sealed in the TPM. Only while `converting` is set may plain data become part
- * of the volume. */
+ * of the volume, and only while `reencrypting` is set may data with an earlier key. */
 struct disk_secret {
     struct disk_key key;
-    bool converting;
+    bool converting, reencrypting;
 };
 
 /* Boots for which the key is sealed: those of one or two releases, with one value of PCR 7, or for
@@ -116,9 +152,11 @@ int disk_measure(struct tpm *tpm, const struct disk_key *key, uint8_t ret[SHA256
 /* Returns ERR_NOT_TRUSTED if the TPM is bound to any volume but the one with that key, which may be
  * NULL. */
 int disk_check_binding(struct tpm *tpm, const struct disk_key *key, bool *ret_bound, struct err *e);
-/* Binds the TPM to the volume, until it is cleared. */
+/* Binds the TPM to the volume, until it is cleared or the volume's key changes. */
 int disk_bind(struct tpm *tpm, const struct disk_key *key, struct err *e);
-/* disk_seal and disk_bind for a machine that has booted with its volume. */
+int disk_unbind(struct tpm *tpm, struct err *e);
+/* disk_seal and disk_bind for a machine that has booted with its volume. It seals the key in
+ * DISK_NEXT_KEY if there is one. */
 int disk_reseal(struct fleet *f, const struct disk_target *targets, size_t n, struct err *e);
 
 #endif

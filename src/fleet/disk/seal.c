@@ -104,6 +104,7 @@ static int seal_one(struct fleet *f, struct tpm *tpm, const struct tpm_state *st
 
     memcpy(bytes, secret->key.bytes, DISK_KEY_BYTES);
     bytes[DISK_KEY_BYTES] = secret->converting;
+    bytes[DISK_KEY_BYTES + 1] = secret->reencrypting;
     const int r = tpm_counter_policy_digest(tpm, state, policy, e)
                       ?: tpm_seal(tpm, policy, bytes, &sealed, e);
     explicit_bzero(bytes, sizeof bytes);
@@ -246,6 +247,7 @@ static int unseal_copy(struct fleet *f, struct tpm *tpm, const struct json *all,
     const int r = tpm_unseal(tpm, &sealed, state, bytes, e);
     memcpy(ret->key.bytes, bytes, DISK_KEY_BYTES);
     ret->converting = bytes[DISK_KEY_BYTES];
+    ret->reencrypting = bytes[DISK_KEY_BYTES + 1];
     explicit_bzero(bytes, sizeof bytes);
     return r;
 }
@@ -314,18 +316,28 @@ int disk_bind(struct tpm *tpm, const struct disk_key *key, struct err *e)
     return r < 0 || bound ? r : tpm_label_define(tpm, LABEL_INDEX, label, e);
 }
 
+int disk_unbind(struct tpm *tpm, struct err *e)
+{
+    return tpm_label_delete(tpm, LABEL_INDEX, e);
+}
+
+static int choose_next_key(struct disk_secret *secret, struct err *e)
+{
+    const int r = disk_read_key(DISK_NEXT_KEY, &secret->key, e);
+
+    secret->reencrypting = r == 0;
+    return r == -ENOENT ? 0 : r;
+}
+
 int disk_reseal(struct fleet *f, const struct disk_target *targets, size_t n, struct err *e)
 {
     cleanup_tpm struct tpm *tpm = NULL;
     struct disk_secret secret = {0};
-    char text[DISK_KEY_CHARS];
-    int r = disk_read(OS_RECOVERY_KEY_FILE, 0, text, sizeof text, e);
+    int r = disk_read_key(OS_RECOVERY_KEY_FILE, &secret.key, e);
 
-    if (r == 0 && !disk_key_parse(slice_of(text, sizeof text), &secret.key))
-        r = err_say(e, ERR_CONFIG, OS_RECOVERY_KEY_FILE " is damaged");
     r = r ?: disk_check_boot(e) ?: tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e);
-    r = r ?: disk_bind(tpm, &secret.key, e) ?: seal_targets(f, tpm, DISK_DATA, &secret, targets, n, e);
-    explicit_bzero(text, sizeof text);
+    r = r ?: disk_bind(tpm, &secret.key, e) ?: choose_next_key(&secret, e);
+    r = r ?: seal_targets(f, tpm, DISK_DATA, &secret, targets, n, e);
     explicit_bzero(&secret, sizeof secret);
     return r < 0 ? err_wrap(e, r, "the data partition's key cannot be sealed") : 0;
 }

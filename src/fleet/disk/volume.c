@@ -9,14 +9,14 @@
 /* The paths among the programs' arguments are joined literals. */
 /* NOLINTBEGIN(bugprone-suspicious-missing-comma) */
 
-#define NAME        "stead-data"
-#define MAPPED      DISK_FILE("data-open")
-#define WHOLE_DISK  DISK_FILE("disk")
-#define ROOT_B      DISK_FILE("root-b")
-#define VOLUME_KEY  DISK_FILE("volume-key")
-#define STAND_IN    DISK_FILE("stand-in")
-#define MOUNT_POINT DISK_FILE("new")
-#define SECTOR      512
+#define NAME           "stead-data"
+#define WHOLE_DISK     DISK_FILE("disk")
+#define ROOT_B         DISK_FILE("root-b")
+#define VOLUME_KEY     DISK_FILE("volume-key")
+#define STAND_IN       DISK_FILE("stand-in")
+#define MOUNT_POINT    DISK_FILE("new")
+#define SECTOR         512
+#define HEADER_SECTORS (DISK_HEADER_BYTES / SECTOR)
 
 /* The first sector of slot b has one of these lines, and a tar.gz archive follows it. */
 #define FIRST_FILES           "stead-first-files-1\n"
@@ -122,6 +122,17 @@ int disk_publish_key(struct fleet *f, const struct disk_key *key, struct err *e)
                             text_fmt(&f->a, "%s\n", disk_key_format(key, text)), 0400, NULL, e);
 }
 
+int disk_read_key(const char *path, struct disk_key *ret, struct err *e)
+{
+    char text[DISK_KEY_CHARS];
+    int r = disk_read(path, 0, text, sizeof text, e);
+
+    if (r == 0 && !disk_key_parse(slice_of(text, sizeof text), ret))
+        r = err_say(e, ERR_CONFIG, "%s is damaged", path);
+    explicit_bzero(text, sizeof text);
+    return r;
+}
+
 static struct slice volume_key(struct fleet *f, const struct disk_key *key, const struct mode *mode)
 {
     uint8_t *bytes = arena_alloc(&f->a, mode->key_bytes);
@@ -142,46 +153,85 @@ static int run_format(const char *const *argv, struct slice key, struct err *e)
 
 /* --- opening --- */
 
+/* What lies below dm-crypt. */
+struct backing {
+    const struct mode *mode;
+    uint64_t sectors;
+};
+
 /* dm-integrity only stores the tags that dm-crypt verifies, so its superblock needs no trust. */
-static int map(struct fleet *f, const struct disk_key *key, const struct mode **ret, struct err *e)
+static int read_backing(struct fleet *f, struct backing *ret, struct err *e)
 {
-    const uint64_t offset = DISK_HEADER_BYTES / SECTOR;
-    const char *below = text_fmt(&f->a, DISK_DATA " %" PRIu64 " 2 allow_discards", offset);
     uint8_t super[24] = {0};
     uint64_t sectors;
-    int r = attribute(f, DISK_DATA, "size", &sectors, e)
-                ?: disk_read(DISK_DATA, DISK_HEADER_BYTES, super, sizeof super, e);
+    const int r = attribute(f, DISK_DATA, "size", &sectors, e)
+                      ?: disk_read(DISK_DATA, DISK_HEADER_BYTES, super, sizeof super, e);
 
-    *ret = memcmp(super, "integrt", 8) == 0 ? &xts_hmac : &xts;
-    sectors = (sectors - offset) / 8 * 8;
-    if (r == 0 && *ret == &xts_hmac) {
-        sectors = get_le64(super + 16);
-        below = DISK_TAGS " 0 2 integrity:32:aead";
+    if (memcmp(super, "integrt", 8) == 0)
+        *ret = (struct backing){&xts_hmac, get_le64(super + 16)};
+    else
+        *ret = (struct backing){&xts, (sectors - HEADER_SECTORS) / 8 * 8};
+    return r;
+}
+
+static int map_with(struct fleet *f, const struct backing *b, const char *name,
+                    const struct disk_key *key, struct err *e)
+{
+    const char *below =
+        b->mode == &xts_hmac
+            ? DISK_TAGS " 0 2 integrity:32:aead"
+            : text_fmt(&f->a, DISK_DATA " %" PRIu64 " 2 allow_discards", HEADER_SECTORS);
+
+    return run(WORDS("dmsetup", "create", name),
+               text_fmt(&f->a, "0 %" PRIu64 " crypt %s %s 0 %s sector_size:4096\n", b->sectors,
+                        b->mode->cipher, text_hex(&f->a, volume_key(f, key, b->mode)), below),
+               e);
+}
+
+static int map(struct fleet *f, const struct disk_key *key, struct backing *ret, struct err *e)
+{
+    int r = read_backing(f, ret, e);
+
+    if (r == 0 && ret->mode == &xts_hmac)
         r = run(WORDS("dmsetup", "create", (NAME "-tags")),
                 text_fmt(&f->a,
                          "0 %" PRIu64 " integrity " DISK_DATA " %" PRIu64
                          " 32 J 1 block_size:4096\n",
-                         sectors, offset),
+                         ret->sectors, HEADER_SECTORS),
                 e);
-    }
-    return r
-               ?: run(WORDS("dmsetup", "create", NAME),
-                      text_fmt(&f->a, "0 %" PRIu64 " crypt %s %s 0 %s sector_size:4096\n", sectors,
-                               (*ret)->cipher, text_hex(&f->a, volume_key(f, key, *ret)), below),
-                      e);
+    return r ?: map_with(f, ret, NAME, key, e);
+}
+
+static int unmap(struct err *e)
+{
+    const bool has_tags = access(DISK_TAGS, F_OK) == 0;
+
+    return run(WORDS("dmsetup", "remove", NAME, has_tags ? NAME "-tags" : NULL), "", e);
+}
+
+int disk_is_marked(bool *ret, struct err *e)
+{
+    char first[sizeof DISK_MARKER] = "";
+    const int r = disk_read(DISK_DATA, 0, first, sizeof first - 1, e);
+
+    *ret = strcmp(first, DISK_MARKER) == 0;
+    return r;
 }
 
 int disk_open(struct fleet *f, const struct disk_key *key, struct err *e)
 {
-    const struct mode *mode;
-    bool good = false;
-    int r = map(f, key, &mode, e);
+    bool marked = false, good = false;
+    int r = disk_is_marked(&marked, e);
 
+    if (marked)
+        return err_say(
+            e, ERR_NOT_TRUSTED,
+            "a change of the recovery key has begun, and only the new key can finish it");
+    r = r ?: map(f, key, &(struct backing){0}, e);
     /* With integrity protection, a wrong key makes the read fail. */
-    if (r < 0 || (has_ext4(MAPPED, &good, e) == 0 && good))
+    if (r < 0 || (has_ext4(DISK_MAPPED, &good, e) == 0 && good))
         return r;
-    r = run(WORDS("dmsetup", "remove", NAME, mode == &xts_hmac ? NAME "-tags" : NULL), "", e);
-    return r
+    return unmap(e)
                ?: err_say(e, ERR_NOT_TRUSTED,
                           "the key reveals no file system: it belongs to another partition, or "
                           "this one was changed or damaged");
@@ -211,11 +261,12 @@ int disk_create(struct fleet *f, const struct disk_key *key, struct err *e)
             ?: run_format(WORDS("cryptsetup", "luksFormat", FORMAT, PROGRESS, DISK_DATA,
                                 mode == &xts_hmac ? "--integrity=hmac-sha256" : NULL),
                           volume_key(f, key, mode), e);
-    r = r ?: map(f, key, &mode, e);
+    r = r ?: map(f, key, &(struct backing){0}, e);
     r = r
-            ?: run(WORDS("mke2fs", "-qF", "-text4", "-b4096", "-Enodiscard", "-L", NAME, MAPPED),
+            ?: run(WORDS("mke2fs", "-qF", "-text4", "-b4096", "-Enodiscard", "-L", NAME,
+                         DISK_MAPPED),
                    "", e);
-    r = r ?: run(WORDS("mount", "--mkdir", "-text4", MAPPED, MOUNT_POINT), "", e);
+    r = r ?: run(WORDS("mount", "--mkdir", "-text4", DISK_MAPPED, MOUNT_POINT), "", e);
     r = r ?: unpack_first_files(e) ?: run(WORDS("sync", "-f", MOUNT_POINT), "", e);
     return r ?: run(WORDS("umount", MOUNT_POINT), "", e);
 }
@@ -305,12 +356,17 @@ int disk_make_header(struct fleet *f, const struct disk_key *key, const char *pa
     return r ?: resize_file(path, DISK_HEADER_BYTES, e);
 }
 
-int disk_check_sectors(struct err *e)
+static int read_all(const char *input_operand, struct err *e)
 {
     const int r =
-        run(WORDS("dd", ("if=" DISK_DATA), "of=/dev/null", "bs=4M", "status=progress"), "", e);
+        run(WORDS("dd", input_operand, "of=/dev/null", "bs=4M", "status=progress"), "", e);
 
     return r < 0 ? err_wrap(e, r, "the disk has a sector that cannot be read") : 0;
+}
+
+int disk_check_sectors(struct err *e)
+{
+    return read_all("if=" DISK_DATA, e);
 }
 
 /* sfdisk would round a size that has a unit, so both numbers are in the disk's own blocks. */
@@ -356,6 +412,48 @@ int disk_convert(struct fleet *f, struct err *e)
     return run(WORDS("cryptsetup", "reencrypt", "--resume-only", "--force-offline-reencrypt",
                      "--resilience=journal", PASSPHRASE, PROGRESS, DISK_DATA),
                "", e);
+}
+
+/* --- a change of the key --- */
+
+int disk_check_volume(struct fleet *f, const struct disk_key *key, struct err *e)
+{
+    int r = disk_open(f, key, e);
+
+    if (r < 0)
+        return r;
+    r = read_all("if=" DISK_MAPPED, e);
+    return unmap(e) ?: r;
+}
+
+/* An empty file stands in for the partition, because cryptsetup erases what it formats. */
+int disk_make_rescue_header(struct fleet *f, const struct disk_key *key, uint8_t ret[DISK_MIB],
+                            struct err *e)
+{
+    struct backing b;
+    int r = read_backing(f, &b, e) ?: resize_file(STAND_IN, 4 * DISK_HEADER_BYTES, e);
+
+    r = r
+            ?: run_format(WORDS("cryptsetup", "luksFormat", FORMAT, STAND_IN,
+                                b.mode == &xts_hmac ? "--integrity=hmac-sha256" : NULL,
+                                "--integrity-no-wipe"),
+                          volume_key(f, key, b.mode), e);
+    r = r ?: disk_read(STAND_IN, 0, ret, DISK_MIB, e);
+    (void)unlink(STAND_IN);
+    return r;
+}
+
+int disk_map_both(struct fleet *f, const struct disk_key *old_key, const struct disk_key *new_key,
+                  struct err *e)
+{
+    struct backing b;
+
+    return map(f, new_key, &b, e) ?: map_with(f, &b, NAME "-old", old_key, e);
+}
+
+int disk_unmap_both(struct err *e)
+{
+    return run(WORDS("dmsetup", "remove", (NAME "-old")), "", e) ?: unmap(e);
 }
 
 /* NOLINTEND(bugprone-suspicious-missing-comma) */

@@ -177,24 +177,38 @@ static int check_same_tpm(const struct tpm_policy *p, const struct claim *c,
         m->tpm.ek, c->ek_text);
 }
 
+static bool same_volume(const char *one, const char *other)
+{
+    return one && other && strcmp(one, other) == 0;
+}
+
 /* Checks that the machine still has the same encrypted volume, since anybody can make a volume that
- * a signed release opens. Gives the volume to pin, or NULL. */
+ * a signed release opens. The only other volume that passes is the one that the machine has
+ * announced for its new recovery key. Sets the two volumes of ret. */
 static int check_volume(const struct tpm_policy *p, const struct claim *c, const struct machine *m,
-                        const char **ret, struct err *e)
+                        struct machine_tpm *ret, struct err *e)
 {
     const struct tpm_policy_machine *listed = tpm_policy_find_machine(p, c->ek_hash);
-    const bool in_policy = listed && listed->has_volume;
     char text[2 * SHA256_BYTES + 1] = "";
-    const char *wanted = in_policy ? text : m->tpm.volume;
 
-    if (in_policy)
+    if (listed && listed->has_volume)
         hex_encode(listed->volume, SHA256_BYTES, text);
-    if (wanted && strcmp(wanted, c->volume) != 0)
+    const bool is_replaced = same_volume(text, m->tpm.replaced_volume);
+    const bool in_policy = *text && !is_replaced;
+    const char *wanted = in_policy ? text : m->tpm.volume;
+    const bool is_next =
+        same_volume(wanted, m->tpm.volume) && same_volume(c->volume, m->next_volume);
+
+    if (wanted && !is_next && !same_volume(wanted, c->volume))
         return err_say(e, ERR_PERMISSION_DENIED,
                        "PCR %d is %.12s, where %s has the volume %.12s: the data partition is %s",
                        TPM_PCR_VOLUME, c->volume, in_policy ? "the policy" : "the machine's record",
                        wanted, c->encrypted ? "another one" : "not encrypted, or was not measured");
-    *ret = wanted || c->encrypted ? c->volume : NULL;
+    ret->volume = wanted || c->encrypted ? c->volume : NULL;
+    if (is_replaced)
+        ret->replaced_volume = m->tpm.replaced_volume;
+    else if (in_policy && !same_volume(text, c->volume))
+        ret->replaced_volume = m->tpm.volume;
     return 0;
 }
 
@@ -212,14 +226,14 @@ int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
 {
     const struct claim *c = who->claim;
     const struct tpm_release *release = NULL;
-    const char *volume = NULL;
+    struct machine_tpm pinned = {0};
 
     if (!c)
         return who->invited && !p->required
                    ? 0
                    : err_say(e, ERR_PERMISSION_DENIED, "the fleet requires the quote of a TPM");
     int r = check_ek(p, who, m->role, e) ?: check_same_tpm(p, c, m, e);
-    r = r ?: roster_check_tpm(roster, m, c->ek_text, e) ?: check_volume(p, c, m, &volume, e);
+    r = r ?: roster_check_tpm(roster, m, c->ek_text, e) ?: check_volume(p, c, m, &pinned, e);
     r = r ?: attestation_check_disk(&roster->settings, c, e);
     if (r < 0)
         return r;
@@ -231,7 +245,9 @@ int attestation_decide(const struct tpm_policy *p, const struct roster *roster,
         return err_say(e, ERR_PERMISSION_DENIED,
                        "a private entry cannot unseal vault: type 'stead trust learn --role "
                        "server' on the machine");
+    if (m->tpm.volume && !same_volume(m->tpm.volume, pinned.volume))
+        m->next_volume = NULL;
     m->tpm = (struct machine_tpm){c->ek_text, release->name, m->tpm.since_s ?: who->now_s,
-                                  who->now_s, volume};
+                                  who->now_s, pinned.volume, pinned.replaced_volume};
     return 0;
 }

@@ -5,17 +5,21 @@
 #include "fleet/client/api.h"
 #include "fleet/client/vault.h"
 #include "fleet/cluster/access.h"
-#include "fleet/disk/key.h"
+#include "fleet/cluster/registry.h"
+#include "fleet/core/level.h"
 #include "fleet/trust/os_files.h"
+#include "tpm/pcr.h"
 
 #define DEPOSIT_FILE RUN_DIR "/deposit.json"
-/* The limit on recovery keys under one machine name. Each installation adds a key, and no machine
- * may fill vault. */
+/* The limit on recovery keys under one machine name. Each installation or change adds a key, and no
+ * machine may fill vault. */
 #define KEYS_PER_NAME_MAX 64
 /* A deposited key is checked once a day, since vault may have been restored from an older backup.
  * Each check adds to the audit log. */
 #define RECHECK_S 86400
 #define RETRY_S   10
+
+#define OLDER_SERVER "a server has an older release"
 
 static int read_line(struct fleet *f, const char *path, const char **ret, struct err *e)
 {
@@ -64,8 +68,8 @@ static bool consists_of(const char *text, size_t n, const char *characters)
     return strspn(text, characters) == n && !text[n];
 }
 
-int recovery_key_serve(struct fleet *f, const struct machine *m, const struct json *body,
-                       struct json **ret, struct err *e)
+static int deposit(struct fleet *f, const struct machine *m, const struct json *body,
+                   struct json **ret, struct err *e)
 {
     const char *volume = text_member(&f->a, body, "volume"), *key = text_member(&f->a, body, "key");
     const struct json *volumes = NULL;
@@ -90,6 +94,80 @@ int recovery_key_serve(struct fleet *f, const struct machine *m, const struct js
     return access_protect_recovery_keys(f, e)
                ?: vault_call(f, "PUT", key_path(f, m->name, volume),
                              text_object(&f->a, "key", key, NULL), NULL, e);
+}
+
+/* Only a machine that knows the secret digest behind its pinned volume may name a successor. Its
+ * certificate is not enough, since an earlier recovery key reveals that in a copy of the disk. */
+static int check_announcement(struct fleet *f, const struct machine *m, struct slice digest,
+                              struct err *e)
+{
+    uint8_t value[SHA256_BYTES] = {0};
+
+    if (digest.n != SHA256_BYTES)
+        return err_say(e, ERR_USAGE, "the digest of the replaced volume is malformed");
+    if (!m->tpm.volume)
+        return 0;
+    tpm_pcr_extend(value, digest.p);
+    if (strcmp(text_hex(&f->a, slice_of(value, sizeof value)), m->tpm.volume) != 0)
+        return err_say(e, ERR_CONFIG,
+                       "the fleet has pinned another volume for %s: see 'stead status'", m->name);
+    if (f->roster.settings.level < LEVEL_NEXT_VOLUME)
+        return err_say(e, ERR_CONFIG,
+                       "a server of an earlier release would refuse the machine with its new key: "
+                       "type 'stead upgrade' first");
+    return 0;
+}
+
+int recovery_key_serve(struct fleet *f, const struct machine *m, const struct json *body,
+                       struct json **ret, struct err *e)
+{
+    const char *volume = text_member(&f->a, body, "volume");
+    const bool is_next = json_get(body, "replaces") != NULL;
+    struct machine now;
+    int r = registry_get_machine(f, m->name, &now, e);
+
+    if (r == 0 && (now.removing || strcmp(now.key, m->key) != 0))
+        r = err_say(e, ERR_USER_NOT_FOUND, "it knows no machine with this key");
+    if (r == 0 && is_next)
+        r = check_announcement(f, &now, text_member_bytes(&f->a, body, "replaces"), e);
+    r = r ?: deposit(f, m, body, ret, e);
+    if (r != 0 || !json_get_bool(*ret, "deposited", false))
+        return r;
+    if (is_next)
+        json_set_cstr(*ret, "announced", json_bool(&f->a, true));
+    const char **recorded = is_next ? &now.next_volume : &now.volume;
+    if (*recorded && strcmp(*recorded, volume) == 0)
+        return 0;
+    *recorded = volume;
+    return registry_put_machine(f, &now, e);
+}
+
+static int send_request(struct fleet *f, const struct json *body, struct json **ret, struct err *e)
+{
+    const int r = f->self.role == ROLE_SERVER
+                      ? recovery_key_serve(f, &f->self, body, ret, e)
+                      : api_call_servers(f, RECOVERY_KEY_ROUTE, body, ret, e);
+
+    return r == ERR_UNIMPLEMENTED ? err_say(e, r, OLDER_SERVER) : r;
+}
+
+int recovery_key_announce(struct fleet *f, const struct disk_key *current,
+                          const struct disk_key *next, struct err *e)
+{
+    uint8_t digest[SHA256_BYTES], value[SHA256_BYTES];
+    char text[DISK_KEY_CHARS + 1];
+    struct json *response = NULL;
+
+    disk_key_measurement(next, digest, value);
+    struct json *body = text_object(&f->a, "volume", text_hex(&f->a, slice_of(value, sizeof value)),
+                                    "key", disk_key_format(next, text), NULL);
+    disk_key_measurement(current, digest, value);
+    json_set_cstr(body, "replaces",
+                  json_cstr(&f->a, text_hex(&f->a, slice_of(digest, sizeof digest))));
+    const int r = send_request(f, body, &response, e);
+    if (r == 0 && !json_get_bool(response, "announced", false))
+        return err_say(e, ERR_UNIMPLEMENTED, OLDER_SERVER);
+    return r;
 }
 
 int recovery_key_fetch(struct fleet *f, const char *name, struct json **ret, struct err *e)
@@ -133,12 +211,11 @@ static int send_with(struct fleet *f, struct json *body, const char *member, con
     if (r < 0)
         return r;
     json_set_cstr(body, member, json_cstr(&f->a, line));
-    r = f->self.role == ROLE_SERVER ? recovery_key_serve(f, &f->self, body, &response, e)
-                                    : api_call_servers(f, RECOVERY_KEY_ROUTE, body, &response, e);
+    r = send_request(f, body, &response, e);
     if (r == 0)
         json_set_cstr(state, "deposited",
                       json_bool(&f->a, json_get_bool(response, "deposited", false)));
-    return r == ERR_UNIMPLEMENTED ? err_say(e, r, "a server has an older release") : r;
+    return r;
 }
 
 void recovery_key_deposit_if_due(struct fleet *f)

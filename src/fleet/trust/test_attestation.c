@@ -117,6 +117,42 @@ static void a_machine_keeps_its_volume(void **state)
     }
 }
 
+static void only_an_announced_volume_replaces_the_pinned_one(void **state)
+{
+    /* The steps build on each other. A volume is given by its first byte, and 0 is none. */
+    static const struct {
+        uint8_t policy, announced, quoted;
+        bool passes;
+    } steps[] = {
+        {1, 0, 1, true},  {1, 0, 2, false}, {1, 2, 3, false}, {1, 0, 1, true},  {1, 0, 2, true},
+        {1, 0, 1, false}, {1, 0, 2, true},  {1, 3, 3, true},  {1, 0, 1, false}, {1, 0, 2, false},
+        {1, 0, 3, true},  {0, 4, 4, true},  {0, 0, 3, false}, {6, 5, 5, false}, {6, 0, 6, true},
+        {6, 0, 5, false}, {1, 0, 1, true},
+    };
+    struct tpm_release release = {"r", .pcrs.mask = 1};
+    struct machine m = {"m", "10.0.0.1", volume_text(9)};
+
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        struct tpm_policy_machine listed = {.has_volume = steps[i].policy,
+                                            .volume = {steps[i].policy}};
+        const struct tpm_policy p = {
+            .machines = &listed, .n_machines = 1, .releases = &release, .n_releases = 1};
+        const struct claim claim = {.pcrs.mask = TPM_POLICY_PCRS,
+                                    .ek_text = volume_text(0),
+                                    .volume = volume_text(steps[i].quoted),
+                                    .encrypted = true};
+        struct err e = {0};
+
+        if (steps[i].announced)
+            m.next_volume = volume_text(steps[i].announced);
+        assert_int_equal(machine_read(&arena, machine_json(&arena, &m), &m, &e), 0);
+        const int r = attestation_decide(&p, &(struct roster){.machines = &m},
+                                         &(struct applicant){&claim}, &m, &e);
+        if ((r == 0) != steps[i].passes)
+            fail_msg("step %zu: %s", i, e.msg);
+    }
+}
+
 static void a_trusted_fleet_needs_a_volume_and_servers_that_unseal(void **state)
 {
     static const struct {
@@ -214,6 +250,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_policy_decides_by_tpm_role_and_token),
         cmocka_unit_test(a_machine_keeps_its_volume),
+        cmocka_unit_test(only_an_announced_volume_replaces_the_pinned_one),
         cmocka_unit_test(a_trusted_fleet_needs_a_volume_and_servers_that_unseal),
         cmocka_unit_test(the_pcr_of_a_plain_partition_outweighs_the_machines_word),
         cmocka_unit_test(a_challenge_ends_and_holds_only_for_its_keys),

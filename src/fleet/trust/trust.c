@@ -148,7 +148,8 @@ int trust_decide_by(struct fleet *f, const struct tpm_policy *policy, const stru
 
     /* A newly pinned volume is stored here, because periodic quotes are not recorded otherwise. If
      * the write fails, the next quote pins it. */
-    if (m->revision && m->tpm.volume && !old.volume && strcmp(old.ek ?: "", m->tpm.ek) == 0)
+    const bool has_new_volume = m->tpm.volume && strcmp(old.volume ?: "", m->tpm.volume) != 0;
+    if (m->revision && has_new_volume && strcmp(old.ek ?: "", m->tpm.ek) == 0)
         (void)registry_put_machine(f, m, &(struct err){0});
     n_passed += r == 0 && proven;
     n_refused += r < 0;

@@ -227,6 +227,11 @@ static int finish_recovery(struct updater *u, struct err *e)
     return r ?: fleet_remove_file(DISK_RECOVERED, e);
 }
 
+static bool awaits_new_key(void)
+{
+    return access(DISK_NEXT_KEY, F_OK) == 0;
+}
+
 int updater_secure(struct updater *u, struct err *e)
 {
     int64_t lowest;
@@ -243,7 +248,35 @@ int updater_secure(struct updater *u, struct err *e)
     if (r < 0)
         (void)fleet_write_file(u->f, OS_DISK_WARNING_FILE, text_fmt(&u->f->a, "%s\n", e->msg), 0644,
                                NULL, &(struct err){0});
+    if (awaits_new_key() || access(DISK_OBSTACLE, F_OK) == 0)
+        return r;
     return r == 0 && updater_is_encrypted(u) ? fleet_remove_file(OS_DISK_WARNING_FILE, e) : r;
+}
+
+int updater_check_key_change(struct updater *u, struct err *e)
+{
+    if (!updater_is_encrypted(u))
+        return err_say(e, ERR_CONFIG, "this machine has no encrypted data partition");
+    if (u->booted != u->kept || updater_phase(u) == UPDATE_ARMED)
+        return err_say(e, ERR_CONFIG, "an update is under way: see 'stead update status'");
+    return disk_check_boot(e) ?: updater_secure(u, e);
+}
+
+int updater_request_key_change(struct updater *u, struct err *e)
+{
+    int r = 0;
+
+    if (u->stored == UPDATE_STAGED) {
+        u->rollout = "";
+        r = settle(u, UPDATE_IDLE, e);
+    }
+    r = r ?: slot_erase(u->f, u->paths->os_dir, slot_other(u->booted), e);
+    r = r ?: sealing_renew(u, NULL, e);
+    r = r
+            ?: fleet_write_file(u->f, OS_DISK_WARNING_FILE,
+                                "the old recovery key opens the disk until the next reboot\n", 0644,
+                                NULL, e);
+    return r ?: updater_request_reboot(u, e);
 }
 
 int updater_request_reboot(const struct updater *u, struct err *e)
@@ -262,6 +295,9 @@ int updater_stage(struct updater *u, const struct release_source *source,
         return err_say(e, ERR_CONFIG,
                        "the other slot is the one that this machine falls back to: reboot, or "
                        "type 'stead update keep'");
+    if (awaits_new_key())
+        return err_say(e, ERR_CONFIG,
+                       "this machine has to reboot first, to change its recovery key");
     if (strcmp(release->architecture, u->running.architecture) != 0)
         return err_say(e, ERR_CONFIG, "the release is for %s, and this machine is %s",
                        release->architecture, u->running.architecture);

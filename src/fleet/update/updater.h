@@ -70,6 +70,11 @@ int updater_keep(struct updater *u, struct err *e);
  * generations, asks for the reboot that converts a plain partition, and seals the key again after a
  * boot with the recovery key. It is cheap when nothing is due. */
 int updater_secure(struct updater *u, struct err *e);
+/* Returns ERR_CONFIG unless the recovery key can be changed now. */
+int updater_check_key_change(struct updater *u, struct err *e);
+/* Has the next boot change the recovery key to DISK_NEXT_KEY, and asks for that reboot. It erases
+ * the other slot, whose release might not understand a partition that has two keys. */
+int updater_request_key_change(struct updater *u, struct err *e);
 /* Asks locksmithd to reboot the machine in its turn. */
 int updater_request_reboot(const struct updater *u, struct err *e);
 /* Prepares the reboot after a trial that has failed. A full disk does not prevent that. */
