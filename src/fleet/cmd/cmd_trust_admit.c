@@ -91,7 +91,7 @@ static int find_authority(struct fleet *f, char *db, const struct release *last,
 static int run(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct options *o = options;
-    struct release last = {0}, next = {0};
+    struct release last = {.signer = ""}, next = {.signer = ""};
     const uint8_t *authority = NULL;
     struct tpm_policy policy;
 

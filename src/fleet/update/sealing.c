@@ -339,7 +339,7 @@ int sealing_expect_keys(const struct updater *u, const struct secure_boot_update
                         struct err *e)
 {
     struct secure_boot running, other, plan[SECURE_BOOT_STEPS];
-    struct release staged;
+    struct release staged = {0};
     struct sealing s;
     int r = load(u, &s, e);
 
@@ -396,7 +396,7 @@ int sealing_check_next_boot(const struct updater *u, struct err *e)
     const bool is_armed = updater_phase(u) == UPDATE_ARMED;
     struct sealing s = {u, &u->f->a};
     struct secure_boot running, other;
-    struct release armed;
+    struct release armed = {0};
 
     if (!updater_is_encrypted(u) || u->booted != u->kept || !disk_boot_has_tpm())
         return 0;
