@@ -1,7 +1,9 @@
 """The plan and the rules of `./dev year`: a seed repeats, and each rule can fail."""
+import copy
+
 import pytest
 
-from harness.year import plan, rules
+from harness.year import history, plan, rules
 
 ONE, TWO = ("page", "s1"), ("page", "s2")
 
@@ -21,6 +23,72 @@ def test_a_year_with_kubernetes_has_one_event_a_month_and_every_kind(servers):
     assert events == plan.kubernetes_year(7, 13, servers)[:24] != plan.kubernetes_year(8, 12, servers)
     assert [event.kind == "month" for event in events] == [True, False] * 12
     assert {event.kind for event in events} == set(plan.kubernetes_kinds(servers))
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_trusted_year_has_every_event_and_replaces_the_servers_after_a_release_is_retired(seed):
+    events = plan.trusted_year(seed, 12)
+    assert events == plan.trusted_year(seed, 13)[:36] != plan.trusted_year(seed + 1, 12)
+    texts = [f"{event.kind} {event.target}".strip() for event in events]
+    assert texts[::3] == ["month"] * 12 and sorted(texts[1::3]) == sorted(plan.OF_TRUST)
+    assert sorted("" if text in plan.TRAPS else text for text in texts[2::3]) == sorted(plan.OF_ANY_FLEET)
+    assert texts.index("release") < texts.index("retire") < texts.index("replace-all")
+
+
+def audited():
+    """A removed worker, and its successor whose TPM was cleared. Returns the judge's list and a true audit."""
+    lives = [history.Life("w", [history.Boot(1, 1, "1.1", {"a"})], is_member=False),
+             history.Life("w", [history.Boot(1, 1, "1.1", {"b"}), history.Boot(1, 2, "1.2", {"c"}), history.Boot(2, 1, "1.2", {"d"})])]
+    machines = [{"name": "w", "id": f"w.{i}", "member": life.is_member, "problems": [],
+                 "boots": [{"epoch": boot.epoch, "boot": boot.number, "release": boot.release} for boot in life.boots],
+                 "events": [{"kind": "configuration", "path": "/etc/motd"},
+                            *({"kind": "start", "pod": pod, "epoch": boot.epoch, "boot": boot.number} for pod, boot in life.pods().items())]}
+                for i, life in enumerate(lives)]
+    return lives, {"machines": machines, "problems": []}
+
+
+def broken_rules(lives, report):
+    return {rule for rule, _ in history.compare(lives, report)}
+
+
+@pytest.mark.parametrize("change, broken", [
+    (lambda machines: machines.reverse(), set()),
+    (lambda machines: machines.pop(0), {"missing history"}),
+    (lambda machines: machines[1]["boots"].pop(), {"missing history"}),
+    (lambda machines: machines[1]["events"].pop(), {"missing history"}),
+    (lambda machines: machines.append(machines[0]), {"false history"}),
+    (lambda machines: machines[0].update(member=True), {"false history"}),
+    (lambda machines: machines[1].update(member=False), {"false history"}),
+    (lambda machines: machines[1]["boots"][1].update(release="1.1"), {"false history"}),
+    (lambda machines: machines[0]["boots"].append({"epoch": 1, "boot": 2, "release": "1.2"}), {"false history"}),
+    (lambda machines: machines[1]["events"][3].update(epoch=1), {"false history"}),
+    (lambda machines: machines[0]["events"].append(machines[0]["events"][1]), {"false history"}),
+    (lambda machines: machines[0]["problems"].append("no policy allows it"), {"accusation"})])
+def test_an_audit_must_show_the_judges_list(change, broken):
+    lives, report = audited()
+    change(report["machines"])
+    assert broken_rules(lives, report) == broken
+
+
+@pytest.mark.parametrize("acknowledged, problems, broken", [
+    (False, ["refused"], set()), (False, [], {"blind audit"}), (False, ["refused", "another"], {"accusation"}),
+    (True, [], set()), (True, ["refused"], {"accusation"})])
+def test_a_refused_boot_is_a_problem_until_it_is_acknowledged(acknowledged, problems, broken):
+    lives, report = audited()
+    lives[1].boots.append(history.Boot(2, 2, "", acknowledged=acknowledged))
+    report["machines"][1]["boots"].append({"epoch": 2, "boot": 2, "release": ""})
+    report["machines"][1]["problems"] = problems
+    assert broken_rules(lives, report) == broken
+
+
+def test_a_later_audit_may_only_add_events():
+    _, earlier = audited()
+    later = copy.deepcopy(earlier)
+    later["machines"][1]["events"][1]["proven"] = True
+    later["machines"][1]["events"].append({"kind": "configuration", "path": "/etc/hosts"})
+    assert history.lost_since(earlier, later) == []
+    del later["machines"][1]["events"][0], later["machines"][0]
+    assert history.lost_since(earlier, later) == ["w.0", "w.1"]
 
 
 def test_a_target_is_drawn_in_any_order_or_named():

@@ -20,6 +20,7 @@ from harness.year.client import FleetClient  # noqa: E402
 from harness.year.events import Events  # noqa: E402
 from harness.year.judge import CHOSEN, HARDWARE, KEYS, REPAIR, UNDOING, Broken, Judge, Record, say  # noqa: E402
 from harness.year.kubernetes import ShopClient, ShopEvents, ShopWorld  # noqa: E402
+from harness.year.trusted import TrustedEvents, TrustedWorld  # noqa: E402
 from harness.year.world import World  # noqa: E402
 
 
@@ -33,13 +34,25 @@ def find_kubernetes() -> str:
     return kube_machines.host_lacks(programs["PEER_KUBE_APISERVER"]) or shop.host_lacks()
 
 
+def draw(args: argparse.Namespace) -> tuple[tuple[str, ...], list[plan.Event]]:
+    """Returns the kinds of events that this fleet can have, and the seed's year."""
+    if args.kubernetes:
+        return plan.kubernetes_kinds(args.servers), plan.kubernetes_year(args.seed, args.rounds, args.servers)
+    if args.trusted:
+        return plan.TRUSTED_KINDS, plan.trusted_year(args.seed, args.rounds)
+    return plan.KINDS, plan.year(args.seed, args.rounds, bool(args.old))
+
+
 def parse() -> tuple[argparse.Namespace, list[plan.Event]]:
     parser = argparse.ArgumentParser(prog="./dev year", description=__doc__, allow_abbrev=False,
-                                     epilog=f"events: {' '.join(plan.KINDS)}; with Kubernetes: {' '.join(plan.kubernetes_kinds(3))}")
+                                     epilog=f"events: {' '.join(plan.KINDS)}; with Kubernetes: {' '.join(plan.kubernetes_kinds(3))}; "
+                                            f"in a trusted fleet: {' '.join(plan.TRUSTED_KINDS)}")
     parser.add_argument("--seed", type=int, default=1, metavar="N", help="it determines the events (default 1)")
     parser.add_argument("--rounds", type=int, default=12, metavar="N", help="months to play (default 12)")
-    parser.add_argument("--kubernetes", action="store_true",
-                        help="run an application with a database on Kubernetes, whose programs are in the directory $KUBERNETES_BIN")
+    fleet = parser.add_mutually_exclusive_group()
+    fleet.add_argument("--kubernetes", action="store_true",
+                       help="run an application with a database on Kubernetes, whose programs are in the directory $KUBERNETES_BIN")
+    fleet.add_argument("--trusted", action="store_true", help="found a trusted fleet on machines with software TPMs, and judge its audit too")
     parser.add_argument("--servers", type=int, choices=(1, 3), default=3, help="with --kubernetes, the number of machines (default 3)")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--packages", type=pathlib.Path, default=ROOT / "build-deb", metavar="DIR", help="judge these .deb files")
@@ -54,8 +67,9 @@ def parse() -> tuple[argparse.Namespace, list[plan.Event]]:
         parser.error("--rounds is at least 1")
     if args.old if args.kubernetes else args.servers != 3:
         parser.error("--servers needs --kubernetes, which goes without --from")
-    kinds = plan.kubernetes_kinds(args.servers) if args.kubernetes else plan.KINDS
-    year = plan.kubernetes_year(args.seed, args.rounds, args.servers) if args.kubernetes else plan.year(args.seed, args.rounds, bool(args.old))
+    if args.trusted and args.old:
+        parser.error("--trusted goes without --from")
+    kinds, year = draw(args)
     try:
         events = [plan.single(text, args.seed, kinds) for text in args.only or []] or year
     except ValueError as error:
@@ -74,7 +88,8 @@ def parse() -> tuple[argparse.Namespace, list[plan.Event]]:
     for directory in args.packages, args.old:
         if directory and not list(directory.glob("stead-fleet_*.deb")):
             parser.error(f"{directory} has no package stead-fleet")
-    if lacking := [name for name in ("busybox", "cc", "nft", "openssl") if not shutil.which(name)]:
+    tools = ["busybox", "cc", "nft", "openssl"] + ["swtpm", "tpm2_pcrextend"] * args.trusted
+    if lacking := [name for name in tools if not shutil.which(name)]:
         parser.error(f"it needs {', '.join(lacking)}")
     return args, events
 
@@ -90,6 +105,14 @@ def provide_tools(args: argparse.Namespace, scratch: pathlib.Path) -> None:
     os.environ.update({"STEAD_DEMO_MACHINES_BIN": str(script.resolve()), "RKT_CLOCK.SO_BIN": str(scratch / "clock.so")})
 
 
+def make_world(args: argparse.Namespace, packages: pathlib.Path | None) -> tuple[World, type[Events]]:
+    if args.kubernetes:
+        return ShopWorld(packages, args.servers), ShopEvents
+    if args.trusted:
+        return TrustedWorld(packages), TrustedEvents
+    return World(packages), Events
+
+
 def live(args: argparse.Namespace, events: list[plan.Event], record: Record, packages: pathlib.Path | None) -> None:
     """Founds a fleet, and takes events from the list and plays them until none is left or the fleet is broken."""
     def save_journals() -> None:
@@ -98,16 +121,18 @@ def live(args: argparse.Namespace, events: list[plan.Event], record: Record, pac
             texts = (f"--- {h.name}\n{h.attempt('timeout 30 stead status --json').stdout}\n{h.journal(5000)}" for h in world.hosts.values())
             (args.journals / f"finding-{known + 1}").write_text("".join(texts))
 
-    with ShopWorld(packages, args.servers) if args.kubernetes else World(packages) as world:
+    world, player_type = make_world(args, packages)
+    with world:
         player, known, record.event = None, len(record.findings), "founding"
         try:
             say("founding ...")
             world.found()
             world.run_timers()
             judge = Judge(world, record, ShopClient(world) if isinstance(world, ShopWorld) else FleetClient(world))
-            judge.settle()
+            founded = player_type(judge, args.packages)
+            founded.settle()
             judge.close_event(planned=False)
-            player = (ShopEvents if args.kubernetes else Events)(judge, args.packages)
+            player = founded
             while events:
                 player.play(events.pop(0))
                 save_journals()

@@ -1,4 +1,4 @@
-"""Ten years of `./dev year`, each of which begins with release 0.4. test_upgrade_packages.py describes the variables."""
+"""Ten years of `./dev year` that begin with release 0.4, and three of a trusted fleet. test_upgrade_packages.py describes the variables."""
 import os
 import subprocess
 
@@ -9,9 +9,21 @@ from harness.api import ROOT
 pytestmark = pytest.mark.slow
 
 
+def packages(variable):
+    return os.environ.get(variable) or pytest.skip(f"set {variable} to a directory with those packages of stead")
+
+
+def play(seed, *flags):
+    done = subprocess.run([ROOT / "tests/fleet/year.py", f"--seed={seed}", "--packages", packages("PEER_STEAD_DEBS"), *flags],
+                          capture_output=True, text=True)
+    assert done.returncode == 0 and f"seed {seed}: 0 findings" in done.stdout, done.stdout + done.stderr
+
+
 @pytest.mark.parametrize("seed", range(1, 11))
 def test_a_year_has_no_finding(seed):
-    old, new = (os.environ.get(name) or pytest.skip(f"set {name} to a directory with those packages of stead")
-                for name in ("PEER_STEAD_DEBS_0_4", "PEER_STEAD_DEBS"))
-    done = subprocess.run([ROOT / "tests/fleet/year.py", f"--seed={seed}", "--from", old, "--packages", new], capture_output=True, text=True)
-    assert done.returncode == 0 and f"seed {seed}: 0 findings" in done.stdout, done.stdout + done.stderr
+    play(seed, "--from", packages("PEER_STEAD_DEBS_0_4"))
+
+
+@pytest.mark.parametrize("seed", range(1, 4))
+def test_a_trusted_year_has_no_finding(seed):
+    play(seed, "--trusted")

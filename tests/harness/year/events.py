@@ -21,7 +21,8 @@ STOPPED_S = 45  # With a planted fault, reboots count as stopped if there was no
 SETTINGS = ["etcd.snapshot-count 20000", "vault.default_lease_ttl 240h", "vulcand.serverReadTimeout 50s", "skydns.rcache-ttl 30",
             "flannel.FLANNELD_IPTABLES_RESYNC 10", "names fleet.test"]
 # During these, no job may stop on all machines.
-PLANNED = ("month", "reboots", "upgrade", "setting", "rotate-ca", "cut", "replace", "absurd", "rollout", "budget", *plan.TRAPS)
+PLANNED = ("month", "reboots", "upgrade", "setting", "rotate-ca", "cut", "replace", "absurd", "rollout", "budget", *plan.TRAPS,
+           "release", "firmware", "retire", "replace-all", "clear-tpm", "replace-tpm", "remove", "refused-boot", "policy-key")
 TRAP_UNIT = """[Unit]
 DefaultDependencies=no
 After=local-fs.target
@@ -59,10 +60,13 @@ class Events:
         method = "trap" if event.kind in plan.TRAPS else "harm" if event.kind in ON_A_MACHINE else event.kind.replace("-", "_")
         try:
             getattr(self, method)()
-            self.judge.settle()
+            self.settle()
         finally:
             outages = self.judge.close_event(planned=event.kind in PLANNED)
             say(f"{self.record.event}: {time.monotonic() - began:.0f} s{outages}")
+
+    def settle(self) -> None:
+        self.judge.settle()
 
     def choose(self, names: Iterable[str], groups: dict[str, str] | None = None) -> str:
         name = plan.choose(self.event, [((groups or {}).get(name, ""), name) for name in names])
@@ -149,16 +153,19 @@ class Events:
     def cut_all(self, days: int = 0) -> None:
         at_once(lambda host: host.power(False), self.world.named())
         self.world.skip(days * DAY_S)
+        needs_keys = not self.world.auto_unseal or self.world.expiring(0)  # Only the keys replace expired certificates.
         at_once(lambda host: host.power(True), self.world.named())
-        if self.world.auto_unseal:
-            return
+        if needs_keys:
+            self.give_keys()
+        if days:
+            self.await_renewals()
+            self.world.run_timers()
+
+    def give_keys(self) -> None:
         booted = time.monotonic()
         if not within(rules.LIE_S, lambda: "old" not in self.judge.health(booted) and "stead unseal" in str(self.judge.problems())):
             self.record.find("no advice", f"status does not ask for the keys: {self.judge.summary()}")
         self.judge.must(KEYS, self.first, "stead unseal")
-        if days:
-            self.await_renewals()
-            self.world.run_timers()
 
     def off(self) -> None:
         self.cut_all(int(self.choose([self.event.target if self.event.target.isdigit() else "400"])))
@@ -187,11 +194,14 @@ class Events:
             at_once(lambda host: host.power(False), self.world.named(SERVERS))
         first, *others = at_once(self.world.blank, SERVERS)
         first.sh("base64 -d >/root/backup", stdin=content)
-        self.judge.must(HARDWARE, first, "stead restore /root/backup")
+        self.restore_on(first)
         self.judge.timeline.member_since.update({host.name: math.inf for host in others})
         for host in others:
             self.join(first, host)
         self.world.run_timers()
+
+    def restore_on(self, first: Host) -> None:
+        self.judge.must(HARDWARE, first, "stead restore /root/backup")
 
     # Blind faults
 

@@ -10,6 +10,12 @@ TOGETHER = "together"  # Once a year, all machines ask for their reboots at the 
 # With Kubernetes, a month has one of these, by the number of servers. A lone server can be replaced only by a restore.
 ON_ANY_CLUSTER = ("reboots", "cut-all", "rollout", "budget", "setting", "rotate-ca", "stop", "drop", "restore")
 WITH_KUBERNETES = {3: (*ON_ANY_CLUSTER, "cut", "replace", f"reboots {TOGETHER}"), 1: (*ON_ANY_CLUSTER, "setting", "stop", "drop")}
+# In a trusted fleet, a month has one event of each of these two lists. A trap is drawn in place of "".
+OF_ANY_FLEET = ("setting", "rotate-ca", "cut", "cut-all", "off", *FAULTS, "")
+OF_TRUST = ("release", "firmware", "retire", "replace-all", "clear-tpm server", "clear-tpm worker", "replace-tpm", "remove", "refused-boot",
+            "policy-key", "restore", "reboots")
+IN_ORDER = ("release", "retire", "replace-all")  # So no server is left that has seen the first release approved.
+TRUSTED_KINDS = tuple(dict.fromkeys(text.split()[0] for text in ("month", *OF_ANY_FLEET, *TRAPS, "replace", *OF_TRUST) if text))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,6 +51,19 @@ def kubernetes_year(seed: int, rounds: int, servers: int) -> list[Event]:
         for drawn in rng.sample(WITH_KUBERNETES[servers], 12):
             events += [single(text, rng.getrandbits(32), kubernetes_kinds(servers)) for text in ("month", drawn)]
     return events[:2 * rounds]
+
+
+def trusted_year(seed: int, rounds: int) -> list[Event]:
+    """Twelve months have every event of both lists. Fewer rounds give the beginning of the same year."""
+    rng = random.Random(seed)
+    events: list[Event] = []
+    while len(events) < 3 * rounds:
+        ordered = iter(IN_ORDER)
+        of_trust = [next(ordered) if text in IN_ORDER else text for text in rng.sample(OF_TRUST, 12)]
+        of_any_fleet = [text or rng.choice(TRAPS) for text in rng.sample(OF_ANY_FLEET, 12)]
+        for drawn in zip(of_trust, of_any_fleet):
+            events += [single(text, rng.getrandbits(32), TRUSTED_KINDS) for text in ("month", *drawn)]
+    return events[:3 * rounds]
 
 
 def single(text: str, seed: int, kinds: tuple[str, ...] = KINDS) -> Event:

@@ -32,7 +32,7 @@ stead vctl listener upsert -id shop -proto https -addr 0.0.0.0:443"""
 APPLICATION = {
     "root/image/serve": f"""/busybox mkdir /www
 while :; do
-    /busybox timeout 3 /busybox nslookup -type=a {SERVICE_NAME} | /busybox grep -q '^Address: 10.2' && name=found || name=missing
+    /busybox timeout 3 /busybox nslookup -type=a {SERVICE_NAME} | /busybox grep -q '^Address: 10[.0-9]*$' && name=found || name=missing
     echo "$WORKER $PASSWORD $(/busybox cat /live/password) $name" >/www/new; /busybox mv /www/new /www/index.html; /busybox sleep 2
 done &
 until [ -e /www/index.html ]; do /busybox sleep 0.1; done
@@ -59,10 +59,9 @@ Restart=always
 RestartSec=2
 [Install]
 WantedBy=multi-user.target"""}
-START = """cd; mkdir /opt/live; cp /bin/busybox image/
-stead rkt image build --name=example.com/shop --output=shop.aci image /busybox sh /serve
-stead rkt --insecure-options=image fetch ./shop.aci
-systemctl enable --now shop shop-refresh"""
+BUILD = "cd; cp /bin/busybox image/; stead rkt image build --name=example.com/shop --output=shop.aci image /busybox sh /serve"
+FETCH = "cd; mkdir /opt/live; stead rkt --insecure-options=image fetch ./shop.aci"
+START = "systemctl enable --now shop shop-refresh"
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -96,15 +95,18 @@ class World(Site):
         self.keys, self.token = "\n".join(fleet.keys) + "\n", fleet.root_token
         for host in others:
             fleet.join("server" if host.name in SERVERS else "worker", host)
+        self.open_shop()
+
+    def open_shop(self) -> None:
         self.admin(f"{ROUTE}\n{QUICK_REBOOTS}")
-        self.site_certificate = (first.root / "root/shop.pem").read_text()
+        self.site_certificate = (self.hosts[SERVERS[0]].root / "root/shop.pem").read_text()
         at_once(self.deploy, self.named(WORKERS))
 
     def deploy(self, worker: Host) -> None:
         (worker.root / "root/image").mkdir()
         for path, text in APPLICATION.items():
             (worker.root / path).write_text(text.replace("@ADDRESS@", worker.address) + "\n")
-        worker.sh(START)
+        worker.sh(f"{BUILD}\n{FETCH}\n{START}")
 
     def blank(self, name: str) -> Host:
         host = super().blank(name)
