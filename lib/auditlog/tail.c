@@ -77,11 +77,30 @@ static int read_tail(struct runlog_tail *t, struct err *e)
     return r < 0 ? err_set(e, r, "continue %s", t->path) : 0;
 }
 
-int runlog_tail_open(struct runlog_tail *t, const char *path, struct err *e)
+static int open_and_lock(struct runlog_tail *t, const char *path)
 {
     *t = (struct runlog_tail){open_file(path), path};
-    const int r = t->fd < 0 ? t->fd : file_lock(t->fd, LOCK_WAIT_MS);
+    return t->fd < 0 ? t->fd : file_lock(t->fd, LOCK_WAIT_MS);
+}
 
+static bool was_renamed(const struct runlog_tail *t)
+{
+    struct stat opened, named;
+
+    if (lstat(t->path, &named) < 0)
+        return errno == ENOENT;
+    return fstat(t->fd, &opened) == 0 && opened.st_ino != named.st_ino;
+}
+
+int runlog_tail_open(struct runlog_tail *t, const char *path, struct err *e)
+{
+    int r = open_and_lock(t, path);
+
+    /* Whoever had the lock may have begun a new log, and nobody reads the old one any more. */
+    if (r == 0 && was_renamed(t)) {
+        runlog_tail_close(t);
+        r = open_and_lock(t, path);
+    }
     if (r == -EWOULDBLOCK)
         return err_say(e, ERR_IN_USE, "%s has been locked for %d s; lslocks shows by which process",
                        path, LOCK_WAIT_MS / 1000);

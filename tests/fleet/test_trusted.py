@@ -127,7 +127,9 @@ def test_the_audit_passes_after_a_tpm_was_replaced(site):
     a, w = site.a, site.w
     signed_policy(a, "one", w)
     a.sh("stead trust audit --refresh")
+    w.sh("systemctl mask stead-fleet")
     replace_tpm(w)
+    w.sh(f"{RUN}; {RUN}; systemctl unmask stead-fleet; systemctl start stead-fleet")  # These starts precede the agent's.
     a.until("stead trust audit --refresh | grep 'its TPM was replaced'")
     policy = json.loads(a.sh("cat policy"))
     warning = w.sh("cat >policy; stead trust learn policy 2>&1", stdin=json.dumps(policy))
@@ -139,7 +141,7 @@ def test_the_audit_passes_after_a_tpm_was_replaced(site):
     a.sh(apply, stdin=json.dumps(policy))
     wait_ready(w)
     w.sh(f"{RUN}; grep example.com/app /var/lib/rkt-log/log.jsonl.[0-9]*")
-    assert a.until("stead trust audit --refresh >audit; grep -q '^Former machine w' audit; cat audit").count("example.com/app") == 2
+    assert a.until("stead trust audit --refresh >audit; grep -q '^Former machine w' audit; cat audit").count("example.com/app") == 4
 
 
 def test_a_cloned_disk_is_not_ready(site):

@@ -1,5 +1,6 @@
 """The log of what ran, on a software TPM."""
 import concurrent.futures
+import fcntl
 import hashlib
 import hmac
 import itertools
@@ -355,6 +356,20 @@ def test_a_slow_or_lost_tpm_is_no_alarm(log):
     assert "has gone away" in log.run(status=254).err and "has gone away" in log.anchor(status=254).err
     log.tpm.start()
     assert states(log.verify("--exclusive-pcr")) == ["anchored"]
+
+
+def test_a_start_that_has_waited_for_a_renamed_log_goes_into_the_new_one(log):
+    def descriptors():
+        return subprocess.run(["find", "/proc", "-maxdepth", "3", "-lname", log.file], capture_output=True).stdout.split()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with open(log.file) as old:
+            fcntl.flock(old, fcntl.LOCK_EX)
+            start = pool.submit(log.run)
+            until(lambda: len(descriptors()) > 1, TIMEOUT_S)
+            log.file.rename(log.file.with_name("old"))
+        start.result()
+    assert [entry["line"] for entry in log.starts] == [1]
 
 
 def test_a_tpm_that_is_locked_out_still_measures_and_anchors(log):

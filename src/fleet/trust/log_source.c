@@ -8,6 +8,7 @@
 #include "fleet/core/level.h"
 #include "fleet/monitor/audit_log.h"
 #include "fleet/trust/log_copy.h"
+#include "fleet/trust/log_handover.h"
 #include "fleet/trust/prover.h"
 
 #define SETTINGS_DIR  "/etc/rkt/log.d"
@@ -226,17 +227,16 @@ static int rotate(const struct fleet *f, uint64_t copied, uint64_t size, uint64_
     return 0;
 }
 
-/* If the TPM has changed, the old log is renamed and a new one begins, because a TPM cannot
- * continue another TPM's log. */
+/* Notes which TPM signs the log, and begins a new log if that has changed. */
 static int bind_log(struct fleet *f, const char *ek, struct err *e)
 {
-    const char *signer = "", *old = text_fmt(&f->a, RUNLOG_FILE ".%" PRId64, fleet_now_s());
+    const char *signer = "";
     const int r = fleet_read_file(f, SIGNER_FILE, &signer, e);
 
     if (r < 0 && r != -ENOENT)
         return r;
-    if (r == 0 && strcmp(signer, ek) != 0 && rename(RUNLOG_FILE, old) < 0 && errno != ENOENT)
-        return err_set(e, -errno, "rename " RUNLOG_FILE);
+    if (r == 0 && strcmp(signer, ek) != 0 && log_handover(f, e) < 0)
+        return e->code;
     return fleet_write_file(f, SIGNER_FILE, ek, 0600, NULL, e);
 }
 
