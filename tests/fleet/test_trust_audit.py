@@ -262,5 +262,8 @@ def test_the_settings_are_watched_and_a_copy_outlives_its_machine(site: Site) ->
     wait_ready(site.w)
     site.w.sh("rm /etc/rkt/log.d/*")
     site.a.until("sleep 2; stead status | grep 'rkt may not log its pods'")
-    site.w.sh("stead repair; grep require /etc/rkt/log.d/*; stead leave; rmdir /etc/rkt/log.d")
+    site.w.sh(f"stead repair; grep require /etc/rkt/log.d/*; {RUN} --name=last-app; stead leave; rmdir /etc/rkt/log.d")
+    assert site.a.sh("stead etcdctl get --prefix /stead/trust/ledger/").count('"kind":"removal"') == 3
+    for server in site.b, site.a:
+        assert "last-app" in server.sh("stead trust audit --refresh --json || true")
     assert site.a.sh("stead trust audit --refresh | grep -c '^Former machine w, copied at 2'") == "3"

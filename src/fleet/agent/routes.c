@@ -30,6 +30,7 @@
 #include "fleet/status/report.h"
 #include "fleet/status/usage_file.h"
 #include "fleet/trust/challenger.h"
+#include "fleet/trust/ledger_update.h"
 #include "fleet/trust/log_copier.h"
 #include "fleet/trust/log_peer.h"
 #include "fleet/trust/log_source.h"
@@ -234,6 +235,18 @@ static int join(struct fleet *f, const struct request *rq, struct json **ret, st
     return 0;
 }
 
+static int remove_leaver(struct fleet *f, const struct machine *m, struct err *e)
+{
+    const int r = log_copier_before_removal(f, m, e) ?: membership_remove(f, m, e);
+
+    if (r != 0)
+        return r;
+    log_info("agent", "a machine has left", LOG_STR("machine", m->name));
+    /* The other servers learn from the ledger that they have to fetch the last lines. */
+    ledger_update_or_warn(f);
+    return 0;
+}
+
 /* A machine that is gone already gets the same response, so that it can repeat its request. */
 static int leave(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)
 {
@@ -244,9 +257,8 @@ static int leave(struct fleet *f, const struct request *rq, struct json **ret, s
         return err_say(e, ERR_USAGE, "a server leaves through another");
     if (r == 0 && json_get_bool(rq->body, "dry_run", false))
         r = membership_check_removal(f, m.name, e);
-    else if (r == 0 &&
-             (r = log_copier_before_removal(f, &m, e) ?: membership_remove(f, &m, e)) == 0)
-        log_info("agent", "a machine has left", LOG_STR("machine", m.name));
+    else if (r == 0)
+        r = remove_leaver(f, &m, e);
     return r == ERR_NOT_FOUND ? 0 : r;
 }
 

@@ -4,6 +4,7 @@
 #include "fleet/cmd/remove.h"
 #include "fleet/machine/plan.h"
 #include "fleet/remote/session.h"
+#include "fleet/trust/ledger_update.h"
 #include "fleet/trust/log_copier.h"
 
 /* How long the check of a removal is retried. An election passes within this time, and a new vault
@@ -87,7 +88,11 @@ static int perform(struct fleet *f, const struct machine *m, struct err *e)
     if (log_copier_before_removal(f, m, e) < 0)
         fprintf(stderr, "Warning: %s\n", e->msg);
     add_step(&plan, m);
-    return plan_run(&plan, e);
+    const int r = plan_run(&plan, e);
+    /* The other servers learn from the ledger that they have to fetch the last lines. */
+    if (r == 0)
+        ledger_update_or_warn(f);
+    return r;
 }
 
 int remove_serve_check(struct fleet *f, const struct request *rq, struct json **ret, struct err *e)

@@ -108,6 +108,13 @@ static bool catch_up(struct run *run, const struct ledger_log *log)
     return r >= 0 || (r != ERR_DEADLINE && !may_wait_for_peers(run));
 }
 
+static void catch_up_on_former_machines(struct run *run)
+{
+    for (const struct ledger_log *log = run->ledger.first; log; log = log->next)
+        if (log->ended_seq)
+            (void)catch_up(run, log);
+}
+
 /* --- space --- */
 
 /* Prunes a former machine's copies to where the ledger says that they begin, and adds up what is
@@ -212,9 +219,7 @@ static int prepare(struct run *run, struct err *e)
             run->turns[run->n_turns++] =
                 (struct log_turn){m, id, log_extent_read(json_get(run->checkpoints, id)), is_self};
     }
-    for (const struct ledger_log *log = run->ledger.first; log; log = log->next)
-        if (log->ended_seq)
-            (void)catch_up(run, log);
+    catch_up_on_former_machines(run);
     return log_write_text(f, COPIES_DIR "/members.json", json_text(&f->a, members), e)
                ?: divide_space(run, members, may_prune, e);
 }
@@ -284,8 +289,12 @@ static int copy_all(struct run *run, struct err *ledger_failure, struct err *e)
     if (r < 0)
         return r;
     take_turns_in_threads(run);
+    const int64_t known_entries = run->ledger.n;
     if (shared == 0 && has_news(run))
         shared = update_ledger(run, ledger_failure);
+    /* A new entry may name a longer copy on another server, without which the audit would fail. */
+    if (run->ledger.n > known_entries)
+        catch_up_on_former_machines(run);
     for (struct log_turn *t = run->turns; t < run->turns + run->n_turns; t++) {
         if (t->signs_ledger)
             take_turn(run, t);
