@@ -19,7 +19,7 @@ from harness.year.world import APPLICATION, BUILD, FETCH, SERVERS, START, WORKER
 INIT = "--trusted --allow-unencrypted --policy /root/policy.json --policy-key /root/policy.pub --services skydns,vulcand,locksmith"
 NEW_KEY = "cd; openssl genpkey -algorithm EC -pkeyopt group:P-256 -out policy.key; openssl pkey -in policy.key -pubout -out policy.pub"
 SIGN = "stead trust sign policy.json --key policy.key"
-OPERATORS_FILES = ("policy.json", "policy.key", "policy.pub")
+OPERATORS_FILES = ("policy.json", "policy.key", "policy.pub", "backup.key")
 # With an argument, the image only notes its start.
 SERVE = '/busybox hostname >>/live/starts; [ -z "$1" ] || exit 0\n' + APPLICATION["root/image/serve"]
 SHORT_POD = "stead rkt run --net=none --volume=live,kind=host,source=/opt/live --mount=volume=live,target=/live example.com/shop -- once"
@@ -110,6 +110,7 @@ class TrustedWorld(World):
         self.keys, self.token = "\n".join(fleet.keys) + "\n", fleet.root_token
         for host in others:
             host.sh(first.sh(f"stead token --tpm --role {role(host)}"))
+        self.with_files(first, "openssl rand -hex 32 >backup.key; stead config set backup-key - <backup.key")
         at_once(self.fetch_image, self.named(SERVERS))
         self.open_shop()
 
@@ -303,7 +304,7 @@ class TrustedEvents(events.Events):
         self.join(self.first, self.world.blank(host.name))
 
     def restore_on(self, first: Host) -> None:
-        super().restore_on(first)
+        self.world.with_files(first, "stead restore --key-file backup.key /root/backup", self.typing(HARDWARE))
         self.world.learn_tpm(first, self.typing(HARDWARE))
         self.publish(HARDWARE, first)
         self.world.fetch_image(first)
