@@ -218,8 +218,7 @@ int tpm_policy_read_key(struct slice pem, EVP_PKEY **ret, struct err *e)
     return r;
 }
 
-static int sign(struct arena *a, EVP_PKEY *key, struct slice message, struct slice *ret,
-                struct err *e)
+static int sign(struct arena *a, void *key, struct slice message, struct slice *ret, struct err *e)
 {
     EVP_MD_CTX *ctx = EVP_MD_CTX_new();
     uint8_t signature[PKEY_SIGNATURE_MAX];
@@ -235,21 +234,36 @@ static int sign(struct arena *a, EVP_PKEY *key, struct slice message, struct sli
     return ret->p ? 0 : too_large(e);
 }
 
+int tpm_signer_of_key(EVP_PKEY *private_key, struct tpm_signer *ret, struct err *e)
+{
+    *ret = (struct tpm_signer){sign, private_key};
+    return check_key(private_key, e);
+}
+
 int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e)
 {
+    struct tpm_signer signer;
+
+    return tpm_signer_of_key(private_key, &signer, e) ?: tpm_policy_sign_with(a, p, &signer, e);
+}
+
+int tpm_policy_sign_with(struct arena *a, struct tpm_policy *p, const struct tpm_signer *signer,
+                         struct err *e)
+{
     cleanup_buf struct buf text = {.max = TPM_POLICY_MAX};
-    int r = check_key(private_key, e);
+    int r = 0;
 
     for (size_t i = 0; r == 0 && i < p->n_releases; i++) {
         uint8_t digest[SHA256_BYTES];
         if (p->releases[i].is_private)
             continue;
         tpm_pcrs_policy_digest(&p->releases[i].pcrs, digest);
-        r = sign(a, private_key, slice_of(digest, sizeof digest), &p->releases[i].signature, e);
+        r = signer->sign(a, signer->key, slice_of(digest, sizeof digest), &p->releases[i].signature,
+                         e);
     }
     if (r == 0 && write_compact(p, SLICE_EMPTY, &text) < 0)
         return too_large(e);
-    return r ?: sign(a, private_key, buf_slice(&text), &p->signature, e);
+    return r ?: signer->sign(a, signer->key, buf_slice(&text), &p->signature, e);
 }
 
 int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tpm_policy *ret,

@@ -147,6 +147,19 @@ int tpm_policy_read_unverified(struct arena *a, struct slice text, struct tpm_po
  * key, or ERR_LIMIT.
  */
 int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e);
+
+/* A private key of P-256 or RSA 2048, wherever it is kept. */
+struct tpm_signer {
+    /* Signs the message with SHA-256, as ECDSA in DER or RSASSA-PKCS1-v1_5. */
+    int (*sign)(struct arena *a, void *key, struct slice message, struct slice *ret, struct err *e);
+    void *key;
+};
+/* The signer borrows the key. Returns 0, or ERR_MALFORMED for an unfit key. */
+int tpm_signer_of_key(EVP_PKEY *private_key, struct tpm_signer *ret, struct err *e);
+/* Like tpm_policy_sign, but also returns the signer's failure. */
+int tpm_policy_sign_with(struct arena *a, struct tpm_policy *p, const struct tpm_signer *signer,
+                         struct err *e);
+
 /* Gives the indented text of the file, followed by a NUL. Returns 0 or ERR_LIMIT. */
 int tpm_policy_write(struct arena *a, const struct tpm_policy *p, struct slice *ret, struct err *e);
 

@@ -73,6 +73,7 @@ static const struct command *const commands[] = {
     &command_update_install,
     &command_update_keep,
     &command_update_verify,
+    &command_update_token,
     &command_update_sign,
     &command_update_start,
     &command_update_status,

@@ -1,5 +1,5 @@
 # Sources of stead-fleet; the program itself is made in bin/.
-fleet_deps = [dep_cli, dep_dns, dep_etcd_client, dep_kube, dep_tar, dep_tpm, dep_zlib, dep_secretbox, dep_sodium, dep_systemd]
+fleet_deps = [dep_cli, dep_dns, dep_etcd_client, dep_kube, dep_pkcs11, dep_tar, dep_tpm, dep_zlib, dep_secretbox, dep_sodium, dep_systemd]
 kube_objects = []
 foreach name : ['addons', 'base', 'metrics_server', 'pod_security', 'storage', 'vault']
   kube_objects += custom_target(input: 'kubernetes/objects' / name + '.yaml', output: 'kube_objects_' + name + '.c', capture: true,
@@ -196,9 +196,11 @@ lib_fleet = static_library('fleet_core', kube_objects,
   'trust/log_source.c',
   'trust/next_boot.c',
   'trust/policy_file.c',
+  'trust/pkcs11_key.c',
   'trust/prover.c',
   'trust/recovery_key.c',
   'trust/secure_boot.c',
+  'trust/signing_key.c',
   'trust/time_floor.c',
   'trust/trust.c',
   'trust/trusted.c',
@@ -264,6 +266,7 @@ fleet_sources = files(
   'cmd/cmd_update_expect.c',
   'cmd/cmd_update_start.c',
   'cmd/cmd_update_status.c',
+  'cmd/cmd_update_token.c',
   'cmd/cmd_update_unlock.c',
   'cmd/cmd_upgrade.c',
   'cmd/web.c',

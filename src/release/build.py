@@ -1,4 +1,5 @@
 """stead update build: from a list of packages to a signed release."""
+import contextlib
 import json
 import os
 import platform
@@ -35,7 +36,7 @@ class Options:
     list_file: Path
     directory: Path
     name: str
-    key: Path | None
+    key: str | None
     cert: Path
     suite: str | None
     mirrors: list[str]
@@ -96,7 +97,7 @@ def unpack_tree(tree: Path, root: Path, encrypt: bool) -> None:
         raise Error(f"{tree} lacks packages that a release needs: {' '.join(missing)}")
 
 
-def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int], key: bytes, out: Path, work: Path) -> None:
+def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int], key: sign.Key | None, out: Path, work: Path) -> None:
     progress = Progress(5 if options.key else 4)
     generation = (options.generation or 1) if options.encrypt else 0
     root = work / "root"
@@ -111,7 +112,7 @@ def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int]
     (out / "packages.txt").write_bytes(packages)
     version, kernel = read_kernel(root)
     stub_version = int(run("chroot", root, "dpkg-query", "--show", "--showformat=${Version}", "systemd-boot-efi")[:3])
-    rootfs.finish(root, options.name, key, options.files, ids, job.epoch)
+    rootfs.finish(root, options.name, sign.public_key(options.cert), options.files, ids, job.epoch)
     if generation:
         rootfs.add_generation(root, generation)
     ramdisk = initrd.make(root, version, work)
@@ -127,9 +128,21 @@ def make_release(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int]
                                       options.cert.read_text(errors="replace") + "\n"))
     notes = sign.Notes(options.name, generation, job.epoch, stub_version, certificates, sha256_of(out / "root.img"), sha256_of(out / sign.UKI))
     (out / sign.NOTES).write_text(json.dumps(vars(notes), indent=2) + "\n")
-    if options.key:
+    if key:
         progress.step("Signing")
-        sign.sign(out, notes, options.key)
+        sign.sign(out, notes, key)
+
+
+def make_directory(options: Options, job: bootstrap.Bootstrap, ids: dict[str, int], key: sign.Key | None, directory: Path) -> None:
+    """The directory appears only when the release is complete."""
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with (tempfile.TemporaryDirectory(prefix="stead-release-", dir=os.environ.get("TMPDIR") or "/var/tmp") as work,
+          tempfile.TemporaryDirectory(prefix=f".{directory.name}-", dir=directory.parent) as beside):
+        out = Path(beside, "release")
+        out.mkdir()
+        make_release(options, job, ids, key, out, Path(work).resolve())
+        run("sync", *out.iterdir(), out)
+        out.rename(directory)
 
 
 def check_options(options: Options, suite: str) -> None:
@@ -157,20 +170,14 @@ def build(options: Options) -> None:
     check_options(options, suite)
     debs = bootstrap.find_debs(listed.debs, options.list_file.parent)
     require({"openssl": "openssl"})
-    key = sign.public_key(options.cert, options.key)
-    require({**TOOLS, **sign.TOOLS} if options.key else TOOLS)
-    require_root()
-    job = bootstrap.Bootstrap(suite, [] if options.tree else bootstrap.sources_for(options.mirrors, suite),
-                              package_list.with_needs(listed.packages, list(debs), options.encrypt), list(debs.values()), epoch)
     directory = options.directory.resolve()
-    directory.parent.mkdir(parents=True, exist_ok=True)
-    with (tempfile.TemporaryDirectory(prefix="stead-release-", dir=os.environ.get("TMPDIR") or "/var/tmp") as work,
-          tempfile.TemporaryDirectory(prefix=f".{directory.name}-", dir=directory.parent) as beside):
-        out = Path(beside, "release")
-        out.mkdir()
-        make_release(options, job, listed.ids, key, out, Path(work).resolve())
-        run("sync", *out.iterdir(), out)
-        out.rename(directory)
+    with sign.open_key(options.key) if options.key else contextlib.nullcontext() as key:
+        sign.check_certificate(options.cert, key)
+        require({**TOOLS, **sign.TOOLS} if key else TOOLS)
+        require_root()
+        job = bootstrap.Bootstrap(suite, [] if options.tree else bootstrap.sources_for(options.mirrors, suite),
+                                  package_list.with_needs(listed.packages, list(debs), options.encrypt), list(debs.values()), epoch)
+        make_directory(options, job, listed.ids, key, directory)
     size = sum(path.stat().st_size for path in directory.iterdir())
     print(f"The release {options.name} is in {options.directory} ({round_up(size, MIB) // MIB} MiB).")
     if not options.key:

@@ -6,7 +6,6 @@ import os
 import re
 import shutil
 import stat
-import sys
 import tempfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,7 +14,7 @@ from typing import BinaryIO
 import layout
 import manifest
 import sign
-from shell import MIB, Error, Progress, is_directory, require, require_root, run, sha256_of, walk
+from shell import MIB, Error, Progress, is_directory, require, require_root, run, sha256_of, stead_fleet, walk
 
 TOOLS = {"sfdisk": "fdisk", "mke2fs": "e2fsprogs"}
 DEFAULT_IMAGE_SIZE = 16 << 30
@@ -189,11 +188,11 @@ def verify(directory: Path) -> bytes:
 
 
 def check_signature(options: Options, described: bytes) -> None:
-    """stead-fleet, which lies beside this program, decides which keys may sign a release."""
+    """Leaves it to stead-fleet which keys may sign a release."""
     flags = [f"--{name}={path}" for name, path in (("policy", options.policy), ("key", options.key)) if path]
     if not flags:
         return
-    said = run(Path(sys.argv[0]).with_name("stead-fleet"), "update", "verify", *flags, options.release.absolute())
+    said = run(stead_fleet(), "update", "verify", *flags, options.release.absolute())
     if hashlib.sha256(described).hexdigest().encode() not in said:
         raise Error("release.json has changed while it was verified")
 

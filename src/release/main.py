@@ -26,7 +26,7 @@ def build_parser() -> Parser:
     add("list_file", metavar="LIST", type=Path, help=argparse.SUPPRESS)
     add("directory", metavar="DIR", type=Path, help=argparse.SUPPRESS)
     add("--name", metavar="NAME", required=True, help="the release's name, such as 2027.1; required")
-    add("--key", metavar="FILE", type=Path, help="the private key, RSA 2048 in PEM; without it, 'stead update sign' finishes the release")
+    add("--key", metavar="FILE|URI", help="the private key, as for 'stead update sign'; without it, that command finishes the release")
     add("--cert", metavar="FILE", required=True, type=Path, help="its certificate, which the machines' firmware holds; required")
     add("--suite", metavar="NAME", help="bookworm or trixie; by default this machine's")
     add("--mirror", dest="mirrors", metavar="MIRROR", action="append", default=[],
@@ -45,7 +45,8 @@ def sign_parser() -> Parser:
     parser = Parser("stead update sign", "stead update sign [OPTION]... DIR", allow_abbrev=False, description=(
         "Signs the release in DIR, which was built without --key. It needs neither root nor a network."))
     parser.add_argument("directory", metavar="DIR", type=Path, help=argparse.SUPPRESS)
-    parser.add_argument("--key", metavar="FILE", required=True, type=Path, help="the private key, which may have a passphrase; required")
+    parser.add_argument("--key", metavar="FILE|URI", required=True,
+                        help="the private key, RSA 2048: a file in PEM, which may have a passphrase, or the pkcs11: URI of a key in a token; required")
     return parser
 
 

@@ -58,6 +58,21 @@ class Image:
         struct.pack_into("<I", data, self.optional + 64, 0)
         return bytes(data)
 
+    def with_checksum(self) -> bytes:
+        """Returns the file with the right checksum in its header. Its length has to be even, as that of a signed file is."""
+        data = bytearray(self.data)
+        struct.pack_into("<I", data, self.optional + 64, 0)
+        total = sum(memoryview(data).cast("H"))
+        while total >> 16:
+            total = (total & 0xffff) + (total >> 16)
+        struct.pack_into("<I", data, self.optional + 64, total + len(data))
+        return bytes(data)
+
+    def signature_end(self) -> int:
+        """Returns where the PKCS#7 structure of a signed file ends. It follows a header of 8 bytes, and has its length in its bytes 2 and 3."""
+        start = len(self.data) - self.signature_size + 8
+        return start + 4 + int.from_bytes(self.data[start + 2:start + 4], "big")
+
     def loaded(self, section: Section) -> bytes:
         return self.data[section.offset:section.offset + min(section.size, section.raw_size)].ljust(section.size, b"\0")
 

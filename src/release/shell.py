@@ -50,6 +50,11 @@ def require(packages: Mapping[str, str]) -> None:
         raise Error(f"some tools are missing: apt-get install {' '.join(missing)}")
 
 
+def stead_fleet() -> Path:
+    """Returns the program stead-fleet, which lies beside this one."""
+    return Path(sys.argv[0]).absolute().with_name("stead-fleet")
+
+
 def require_root() -> None:
     if os.geteuid() != 0:
         raise Error("this command needs root")

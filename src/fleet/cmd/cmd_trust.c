@@ -1,10 +1,10 @@
 /* stead trust, and its subcommands sign and machines. */
 #include "base/rfc3339.h"
-#include "base/utf8.h"
 #include "cli/text_table.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/trust/policy_file.h"
+#include "fleet/trust/signing_key.h"
 
 #define SUBCOMMANDS                                                                                \
     "learn|admit|allow|collect|sign|check|apply|audit|acknowledge|machines|recovery-key"
@@ -41,8 +41,9 @@ struct sign_options {
 };
 
 static const struct opt sign_table[] = {
-    OPT_STR("key", struct sign_options, key, .arg = "FILE",
-            .help = "the company's private key in PEM: P-256 or RSA 2048"),
+    OPT_STR("key", struct sign_options, key, .arg = "FILE|URI",
+            .help = "the company's private key, P-256 or RSA 2048: a file in PEM, or the pkcs11: "
+                    "URI of a key in a token"),
     OPT_END,
 };
 
@@ -59,22 +60,17 @@ static int check_new_releases(const struct tpm_policy *p, struct err *e)
 static int run_sign(struct fleet *f, const void *options, char **args, struct err *e)
 {
     const struct sign_options *o = options;
-    cleanup_pkey EVP_PKEY *key = NULL;
-    struct tpm_policy policy;
-    const char *pem;
+    cleanup_signing_key struct signing_key key = {0};
+    struct tpm_policy policy = {0};
 
     if (!o->key)
         return err_say(e, ERR_USAGE, "expected --key with the company's private key");
-    int r = fleet_read_file(f, o->key, &pem, e) ?: policy_file_read(f, args[0], NULL, &policy, e);
+    int r = policy_file_read(f, args[0], NULL, &policy, e) ?: check_new_releases(&policy, e);
+    r = r ?: signing_key_open(f, o->key, &key, e);
     if (r != 0)
         return r;
-    if (pkey_read_private_pem(utf8_skip_mark(slice_str(pem)), &key) < 0)
-        return err_say(e, ERR_MALFORMED,
-                       "%s has no private key in PEM; for one with a passphrase, give --key "
-                       "<(openssl pkey -in FILE)",
-                       o->key);
     policy.serial++;
-    r = check_new_releases(&policy, e) ?: policy_file_write(f, args[0], &policy, key, e);
+    r = policy_file_write(f, args[0], &policy, &key.signer, e);
     if (r == 0)
         policy_file_summarize(&policy);
     return r;

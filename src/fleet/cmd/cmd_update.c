@@ -4,7 +4,7 @@
 #include "fleet/trust/policy_file.h"
 #include "fleet/update/sealing.h"
 
-#define SUBCOMMANDS "build|sign|verify|disk|install|keep|expect|start|stop|status|daemon|unlock"
+#define SUBCOMMANDS "build|sign|verify|disk|install|keep|expect|start|stop|status|daemon|token|unlock"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {
@@ -29,6 +29,7 @@ const struct command command_update = {
     "  stop     stop that roll-out\n"
     "  status   show the releases of this machine and of its fleet\n"
     "  daemon   the service on each machine\n"
+    "  token    the process that signs with a PKCS#11 token for build and sign\n"
     "  unlock   the initrd's step that opens an encrypted data partition\n",
     .n_arguments = 1,
     .run = run_unknown,

@@ -102,6 +102,7 @@ extern const struct command command_update_sign;
 extern const struct command command_update_start;
 extern const struct command command_update_status;
 extern const struct command command_update_stop;
+extern const struct command command_update_token;
 extern const struct command command_update_unlock;
 extern const struct command command_update_verify;
 extern const struct command command_upgrade;

@@ -64,8 +64,8 @@ void policy_file_review(struct fleet *f, struct tpm_policy *p)
                 "GRUB's commands or on the kernel's command line.\n");
 }
 
-int policy_file_write(struct fleet *f, const char *path, struct tpm_policy *p, EVP_PKEY *key,
-                      struct err *e)
+int policy_file_write(struct fleet *f, const char *path, struct tpm_policy *p,
+                      const struct tpm_signer *signer, struct err *e)
 {
     struct tpm_policy again;
     struct slice text = {0};
@@ -75,7 +75,7 @@ int policy_file_write(struct fleet *f, const char *path, struct tpm_policy *p, E
         return err_say(e, ERR_CONFIG,
                        "a fleet's agent restores " TPM_POLICY_FILE ": change a copy");
     policy_file_review(f, p);
-    int r = key ? tpm_policy_sign(&f->a, p, key, e) : 0;
+    int r = signer ? tpm_policy_sign_with(&f->a, p, signer, e) : 0;
     if (r < 0)
         return r;
     r = tpm_policy_write(&f->a, p, &text, e) ?: tpm_policy_read_unverified(&f->a, text, &again, e);

@@ -33,10 +33,10 @@ int policy_file_read_signed(struct fleet *f, const char *path, EVP_PKEY *key,
 /* Warns on stderr of entries that admit too much, and removes free text from the descriptions of
  * events. The policy's signature does not cover the result. */
 void policy_file_review(struct fleet *f, struct tpm_policy *p);
-/* Reviews the policy, signs it unless the private key is NULL, and replaces the file atomically,
+/* Reviews the policy, signs it unless the signer is NULL, and replaces the file atomically,
  * with a text that can be read again. */
-int policy_file_write(struct fleet *f, const char *path, struct tpm_policy *p, EVP_PKEY *key,
-                      struct err *e);
+int policy_file_write(struct fleet *f, const char *path, struct tpm_policy *p,
+                      const struct tpm_signer *signer, struct err *e);
 /* Reads a public key, which the caller frees. */
 int policy_file_read_key(struct fleet *f, const char *path, EVP_PKEY **ret, struct err *e);
 /* Reads the event log that the two options name. The log only serves to explain refusals, so a
