@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from harness.api import ROOT
 from harness.hsm import PIN, SOFTHSM
 from harness.ring import program
 
@@ -101,6 +102,16 @@ def test_the_last_try_of_a_token_is_not_used(office: Office) -> None:
     (office.dir / "final-try").touch()
     assert "would lock the token" in office.stead(f"trust sign policy --key {counted('token=keys;object=rsa')}", f"{PIN}\n", 1)
     assert office.logins() == 0
+
+
+def test_the_guides_commands_work(office: Office) -> None:
+    commands = (ROOT / "docs/guides/signing-keys.md").read_text().split("```sh\n")[1].partition("```")[0]
+    script = f"""mkdir tokens; echo "directories.tokendir = $PWD/tokens" >conf; cp {office.keys}/p256.key policy.key; mv policy policy.json
+                 softhsm2-util --init-token --free --label signing --pin {PIN} --so-pin officer
+                 stead() {{ {program("stead")} "$@"; }}
+                 {commands}"""
+    env = {**office.env, "SOFTHSM2_CONF": str(office.dir / "conf"), "GNUTLS_PIN": PIN}
+    assert "Serial 1:" in subprocess.check_output(["bash", "-ec", script], cwd=office.dir, env=env, input=f"{PIN}\n", text=True)
 
 
 def efi_program(section: bytes) -> bytes:
