@@ -19,7 +19,8 @@ struct verifier {
     } pcr;
     /* The last entry since the last anchor that may be the first of a boot. Its line may be 0. */
     struct runlog_break start;
-    bool cleared; /* RUNLOG_CLEARED has been reported since the last anchor. */
+    uint32_t anchored_boot; /* The boot of the last anchor. */
+    bool cleared;           /* RUNLOG_CLEARED has been reported since the last anchor. */
 };
 
 int runlog_key_anchor(struct slice text, uint64_t *ret)
@@ -130,6 +131,17 @@ static void notice_clearing(struct verifier *v, const struct runlog_entry *entry
     v->pcr.line = 0;
 }
 
+/* Only an anchor proves its boot count. So an invented clearing is followed by a return to the last
+ * anchor's boot, whose PCR is not zero and must not pass for that of a new boot. */
+static void notice_return(const struct verifier *v, const struct runlog_entry *entry)
+{
+    const bool begins_boot = entry->has_tpm && (!v->pcr.line || entry->boot > v->pcr.boot);
+
+    if (v->cleared && begins_boot && entry->boot == v->anchored_boot && !is_zero(entry->pcr))
+        report(v, (struct runlog_break){RUNLOG_PCR_GAP, v->line, entry->time_ns,
+                                        v->verdict->anchored_ns});
+}
+
 static void report_counter_gap(const struct verifier *v, const struct runlog_entry *anchor)
 {
     if (v->cleared)
@@ -234,8 +246,10 @@ static int check_line(struct verifier *v, struct arena *a, struct slice line, co
     }
     if (r == 0 && entry.kind == RUNLOG_ANCHOR)
         r = check_signatures(v, &entry, e);
-    if (r == 0 && v->expected->on_break)
+    if (r == 0 && v->expected->on_break) {
         notice_clearing(v, &entry);
+        notice_return(v, &entry);
+    }
     if (r == 0 && entry.kind == RUNLOG_ANCHOR)
         r = check_counter(v, &entry, e);
     r = r ?: check_pcr(v, &entry, e);
@@ -247,6 +261,7 @@ static int check_line(struct verifier *v, struct arena *a, struct slice line, co
     *v->verdict = (struct runlog_verdict){v->line, entry.time_ns, entry.counter,
                                           has_nonce ? v->line : v->verdict->nonce_line};
     v->start.line = 0;
+    v->anchored_boot = entry.boot;
     v->cleared = false;
     return 0;
 }

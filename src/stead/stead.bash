@@ -41,7 +41,7 @@ _stead() {
     *:config:*:-*) words=$(_stead_flags "$current" config "${command[@]:0:1}") ;;
     *:config:[gs]et:* | *:config:unset:*) words=$(stead config list --keys 2>/dev/null | cut -d' ' -f1) ;;
     2:kubernetes:*) words='enable upgrade database drain' ;;
-    2:trust:*) words='learn admit allow collect sign check apply audit machines recovery-key' ;;
+    2:trust:*) words='learn admit allow collect sign check apply audit acknowledge machines recovery-key' ;;
     2:update:*) words='build sign verify disk install keep expect start stop status' ;;
     *:plan:*:-* | *:trust:*:-* | *:kubernetes:*:-* | *:update:*:-*) words=$(_stead_flags "$current" "$tool" "${command[@]:0:1}") ;;
     *:etcdctl:*:-*) words=$(_stead_flags "$current" etcdctl "${command[@]:0:2}") ;;

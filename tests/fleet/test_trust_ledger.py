@@ -102,6 +102,27 @@ def test_an_acknowledged_boot_stays_visible_and_excuses_no_other(site: Site) -> 
     a.sh(f"stead trust acknowledge policy report.json; {PUBLISH}")
 
 
+def test_a_signed_policy_that_the_fleet_never_had_excuses_nothing(site: Site) -> None:
+    a = site.a
+    a.sh(f"cp -r /{COPIES} edited; cd edited; cp $(ls policies/* | tail -1) policies/9$(ls policies | tail -1); rm $(ls policies/0* | tail -1)")
+    assert "no policy allows" in a.sh("stead trust audit edited || true").rpartition("\n\n")[2]
+
+
+def test_an_invented_clearing_hides_no_start(site: Site) -> None:
+    a, w, log = site.a, site.w, site.w.root / RKT_LOG
+    audit(a)
+    w.sh(f"systemctl stop stead-fleet; cp /{RKT_LOG} before; {RUN}; stead rkt log anchor; cp before /{RKT_LOG}")
+    last = log.read_bytes().splitlines(keepends=True)[-1]
+    entry = json.loads(last)
+    with log.open("a") as file:
+        print(json.dumps({"line": entry["line"] + 1, "kind": "configuration", "time": entry["time"], "source": "s", "path": "p", "sha256": "",
+                          "boot": entry["boot"] - 1, "pcr": "00" * 32, "counter": entry["counter"],
+                          "prev": hashlib.sha256(last).hexdigest()}), file=file)
+    w.sh("systemctl start stead-fleet")
+    assert [problem[:20] for problem in audit(a)["problems"]] == ["w: PCR 15 shows that"]
+    a.sh(f"stead trust acknowledge policy report.json; {PUBLISH}")
+
+
 def test_a_deleted_release_and_acknowledgement_still_explain_the_past(site: Site) -> None:
     a, w = site.a, site.w
     for machine in a, w:
@@ -115,7 +136,7 @@ def test_a_deleted_release_and_acknowledgement_still_explain_the_past(site: Site
     wait_ready(a, w)
     w.sh(RUN)
     found = audit(a)
-    assert found["problems"] == [] and starts(found["w"])[-2:] == [(3, "one"), (3, "two")] and len(found["w"]["acknowledged"]) == 2
+    assert found["problems"] == [] and starts(found["w"])[-2:] == [(3, "one"), (4, "two")] and len(found["w"]["acknowledged"]) == 3
 
 
 def test_a_long_log_is_rotated_once_it_is_copied(site: Site) -> None:
@@ -138,7 +159,10 @@ def test_a_long_log_is_rotated_once_it_is_copied(site: Site) -> None:
 
 def test_a_machine_that_leaves_has_its_last_start_in_the_audit(site: Site, tmp_path_factory: pytest.TempPathFactory) -> None:
     site.earlier = shutil.copytree(site.a.root / COPIES, tmp_path_factory.mktemp("earlier") / "logs")
+    site.a.sh("systemd-run --unit=busy flock /run/stead-fleet/log-copier.lock sh -c 'touch /busy; exec sleep 999'")
+    site.a.until("test -e /busy")
     site.w.sh(f"{RUN}; stead leave")
+    site.a.sh("systemctl stop busy")
     found = audit(site.a, "--since=2021-01-01T00:00:00Z")
     assert found["problems"] == [] and len(starts(found["w"])) == 5 and not found["w"]["member"]
     site.history = history(found["w"])
@@ -175,6 +199,18 @@ def test_a_removal_that_no_server_has_signed_does_not_count(site: Site) -> None:
     assert {m["name"]: m["member"] for m in json.loads(done.stdout)["machines"]} == {"a": True, "w": True}
 
 
+def test_a_copy_begins_in_the_segment_with_the_ledgers_beginning(site: Site) -> None:
+    """Another server, with other segments, has pruned the former machine's copy."""
+    a, segments = site.a, sorted(site.a.root.glob(f"{COPIES}/machines/w.*/rkt-*"))
+    record = next(a.root.glob(f"{COPIES}/machines/w.*/record.json"))
+    changed = json.loads(record.read_text())
+    changed["starts"]["rkt"] = 1
+    record.write_text(json.dumps(changed))
+    for _ in range(2):
+        assert audit(a, "--since=2021-01-01T00:00:00Z")["problems"] == []
+    assert '"rkt_start":1,' in a.sh(f"tail -1 /{COPIES}/ledger.jsonl") and all(path.exists() for path in segments)
+
+
 def test_the_history_outlives_the_last_of_its_servers(site: Site) -> None:
     a, b = site.a, site.b
     b.sh(a.sh("stead token --tpm --role server"))
@@ -191,6 +227,7 @@ def test_the_history_is_restored_from_a_backup(site: Site) -> None:
     b.sh("stead backup; cp /var/backups/stead/*.tar /root/backup; stead backup --verify /root/backup")
     shutil.copy(b.root / "root/backup", c.root / "root/backup")
     b.poweroff()
+    shutil.copytree(site.earlier, c.root / COPIES, dirs_exist_ok=True)  # This is what an earlier membership may have left.
     c.sh("stead restore /root/backup", stdin="\n".join(site.fleet.keys))
     wait_ready(c)
     found = audit(c, "--since=2021-01-01T00:00:00Z")
@@ -204,7 +241,33 @@ def test_etcd_gets_back_the_entries_that_it_has_lost_but_replaces_none(site: Sit
     c.sh("flock /run/stead-fleet/ledger.lock sh -c 'for p in ledger policies; do stead etcdctl del --prefix /stead/trust/$p/; done'")
     assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == [] and c.sh(listing) == before
     assert len(c.sh("stead etcdctl get --prefix --keys-only /stead/trust/policies/").split()) == before.count('"kind":"policy"')
+    c.sh(f"flock /run/stead-fleet/ledger.lock sed -i 3s/kind/dink/ /{COPIES}/ledger.jsonl")
+    assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == []
     last = c.sh("stead etcdctl get --prefix --keys-only /stead/trust/ledger/").split()[-1]
     c.sh(f"stead etcdctl put {last} another")
     assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == []
     assert "in etcd differs from this server's copy" in c.sh("stead status || true")
+
+
+def test_a_fleet_without_a_ledger_begins_one_with_its_servers_and_former_machines(site: Site, tmp_path: Path) -> None:
+    c, old = site.c, unpack_old_copies(tmp_path)
+    own = next(c.root.glob(f"{COPIES}/machines/c.*"))
+    c.sh(f"systemctl stop stead-fleet; stead etcdctl del --prefix /stead/trust/ledger/; rm -r /{COPIES}/ledger.jsonl /{COPIES}/*/[abw].*")
+    record = json.loads((own / "record.json").read_text())
+    del record["request"]["ledger"]
+    (own / "record.json").write_text(json.dumps(record))
+    shutil.copytree(old, c.root / COPIES, dirs_exist_ok=True)
+    c.sh("systemctl start stead-fleet")
+    found = audit(c, "--since=2021-01-01T00:00:00Z")
+    assert found["problems"] == [] and found["c"]["member"] and not found["w"]["member"] and starts(found["w"]) == [(1, "one")]
+
+
+def unpack_old_copies(directory: Path) -> Path:
+    """The copies of a server and a worker, as the servers kept them before there was a ledger."""
+    subprocess.run(["tar", "-xzf", Path(__file__).with_name("audit-copies-v1.tar.gz"), "-C", directory], check=True)
+    return directory / "logs"
+
+
+def test_copies_without_a_ledger_are_still_audited(tmp_path: Path) -> None:
+    done = subprocess.run([program("stead"), "trust", "audit", "--json", "--max-age=876000h", unpack_old_copies(tmp_path)], capture_output=True, check=True)
+    assert [(m["name"], m["member"], starts(m)) for m in json.loads(done.stdout)["machines"]] == [("a", True, []), ("w", True, [(1, "one")])]

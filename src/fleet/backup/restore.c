@@ -129,25 +129,30 @@ static int make_data_dir(struct fleet *f, const struct restoring *from, const ch
     return r;
 }
 
-static int restore_logs(struct fleet *f, const struct restoring *from, struct err *e)
+/* A failure is only a warning, because the fleet works without the copies of its logs. */
+static void restore_logs(struct fleet *f, const struct restoring *from)
 {
     const char *scratch = STATE_DIR "/logs.part";
+    struct err e = {0};
+    int r = file_remove_tree(AT_FDCWD, scratch, &e) ?: unpack(f, from, ARCHIVE_LOGS, scratch, &e);
 
-    if (!from->manifest.has_logs)
-        return 0;
-    int r = file_remove_tree(AT_FDCWD, scratch, e) ?: unpack(f, from, ARCHIVE_LOGS, scratch, e);
     r = r
             ?: log_backup_restore(f, text_fmt(&f->a, "%s/" ARCHIVE_LOGS, scratch),
-                                  text_fmt(&f->a, "%s/data", scratch), e);
+                                  text_fmt(&f->a, "%s/data", scratch), &e);
     (void)file_remove_all(AT_FDCWD, scratch);
-    return r;
+    if (r < 0)
+        fprintf(stderr,
+                "Warning: the audit will lack the copies of the logs, so keep this backup: %s\n",
+                e.msg);
 }
 
 int restore_data(struct fleet *f, const void *ctx, struct err *e)
 {
-    const int r = restore_logs(f, ctx, e)
-                      ?: make_data_dir(f, ctx, ARCHIVE_ETCD, f->etcd_dir, "stead-etcd", e);
+    const struct restoring *from = ctx;
+    const int r = make_data_dir(f, from, ARCHIVE_ETCD, f->etcd_dir, "stead-etcd", e);
 
+    if (r == 0 && from->manifest.has_logs)
+        restore_logs(f, from);
     if (r < 0 || f->roster.settings.storage != STORAGE_RAFT)
         return r;
     return make_data_dir(f, ctx, ARCHIVE_VAULT, f->vault_dir, "stead-vault", e);

@@ -16,7 +16,7 @@ static int run_unknown(struct fleet *f, const void *options, char **args, struct
 
 const struct command command_trust = {
     "trust",
-    SUBCOMMANDS,
+    "SUBCOMMAND",
     "A policy says which TPMs belong to the company, and what their machines may have booted. A "
     "fleet admits machines by it, and can require a TPM's quote for every certificate.\n\n"
     "subcommands:\n"

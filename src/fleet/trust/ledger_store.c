@@ -3,7 +3,6 @@
 #include "auditlog/entry.h"
 #include "base/file.h"
 #include "fleet/client/etcd.h"
-#include "fleet/trust/log_copy.h"
 
 #define ENTRY_PREFIX      "/stead/trust/ledger/"
 #define POLICY_PREFIX     "/stead/trust/policies/"
@@ -23,9 +22,9 @@ int ledger_load(struct ledger *l, const char *dir, struct err *e)
 
 int ledger_save(const struct ledger *l, struct err *e)
 {
-    const int r = file_write(AT_FDCWD, COPIES_DIR "/" LEDGER_NAME, buf_slice(&l->text), 0600);
+    const int r = file_write(AT_FDCWD, LEDGER_FILE, buf_slice(&l->text), 0600);
 
-    return r < 0 ? err_set(e, r, "write " COPIES_DIR "/" LEDGER_NAME) : 0;
+    return r < 0 ? err_set(e, r, "write " LEDGER_FILE) : 0;
 }
 
 static const char *entry_key(struct fleet *f, int64_t seq)
@@ -73,14 +72,12 @@ int ledger_compare(struct fleet *f, const struct ledger *l, int64_t *ret, struct
     return 0;
 }
 
-int ledger_sync(struct fleet *f, struct ledger *l, struct err *e)
+int ledger_sync(struct fleet *f, struct ledger *l, int64_t common, struct err *e)
 {
     struct slice rest = buf_slice(&l->text);
-    int64_t common;
-    int r = ledger_compare(f, l, &common, e);
+    int r = 0;
 
-    const bool has_lacked = common < l->n;
-    for (int64_t seq = 1; r == 0 && has_lacked && rest.n; seq++) {
+    for (int64_t seq = 1; r == 0 && common < l->n && rest.n; seq++) {
         const struct slice line = runlog_take_line(&rest);
         if (seq > common)
             r = put(f, entry_key(f, seq), line, KV_CREATE, e);
@@ -92,7 +89,7 @@ int ledger_sync(struct fleet *f, struct ledger *l, struct err *e)
             break;
         r = ledger_read(l, slice_str(line), l->n + 1, e);
     }
-    return r ?: has_lacked;
+    return r;
 }
 
 int ledger_append(struct fleet *f, struct ledger *l, struct json *entry, struct err *e)

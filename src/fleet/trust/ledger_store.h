@@ -7,10 +7,10 @@
 #ifndef FLEET_LEDGER_STORE_H
 #define FLEET_LEDGER_STORE_H
 
-#include "fleet/fleet.h"
-#include "fleet/trust/ledger.h"
+#include "fleet/trust/log_copy.h"
 
 #define LEDGER_NAME "ledger.jsonl"
+#define LEDGER_FILE COPIES_DIR "/" LEDGER_NAME
 
 /* Reads the copy in a directory of copies, from where l ends. A missing file has no entries. */
 int ledger_load(struct ledger *l, const char *dir, struct err *e);
@@ -19,9 +19,9 @@ int ledger_save(const struct ledger *l, struct err *e);
 /* Gives the number of l's entries that etcd has too. Returns ERR_NOT_TRUSTED if the last of them,
  * whose hash covers the others, differs. */
 int ledger_compare(struct fleet *f, const struct ledger *l, int64_t *ret, struct err *e);
-/* Gives l the entries that only etcd has, and etcd those that only l has, as after a restore.
- * Returns 1 if etcd has lacked any, and ERR_NOT_TRUSTED if the two differ in an entry. */
-int ledger_sync(struct fleet *f, struct ledger *l, struct err *e);
+/* Gives etcd the entries after the `common` ones of ledger_compare, as a restored etcd needs. Then
+ * it gives l the entries that only etcd has. */
+int ledger_sync(struct fleet *f, struct ledger *l, int64_t common, struct err *e);
 /* Adds an entry to etcd and to l. Returns ERR_IN_USE if another server has added one first. */
 int ledger_append(struct fleet *f, struct ledger *l, struct json *entry, struct err *e);
 

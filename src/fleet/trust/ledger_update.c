@@ -100,7 +100,7 @@ static int fetch_policies(struct fleet *f, const struct ledger *l, struct err *e
     return 0;
 }
 
-/* Stores the texts of the policies again, after a restored etcd has got back entries from l. */
+/* Stores the texts of the policies again, before a restored etcd gets back entries from l. */
 static int restore_policies(struct fleet *f, const struct ledger *l, struct err *e)
 {
     json_each (entry, l->policies) {
@@ -233,7 +233,7 @@ static int record_logs(struct fleet *f, struct ledger *l, struct err *e)
     __attribute__((cleanup(map_deinit))) struct map members;
 
     map_init(&members, l->by_id.seed);
-    int r = record_older_copies(f, l, e) ?: record_members(f, l, &members, e);
+    int r = record_members(f, l, &members, e) ?: record_older_copies(f, l, e);
     for (const struct ledger_log *log = l->first; r == 0 && log; log = log->next) {
         struct json *record = NULL;
         r = log_read_record(f, COPIES_DIR, log->id, &record, e);
@@ -251,10 +251,12 @@ static int record_logs(struct fleet *f, struct ledger *l, struct err *e)
  * was made. A removed machine can therefore not be taken for one that has joined. */
 static int attempt(struct fleet *f, struct ledger *l, struct err *e)
 {
-    int r = ledger_sync(f, l, e);
+    int64_t common;
+    int r = ledger_compare(f, l, &common, e);
 
-    r = r > 0 ? restore_policies(f, l, e) : r;
-    r = r ?: registry_refresh(f, NULL, e);
+    if (r == 0 && common < l->n)
+        r = restore_policies(f, l, e);
+    r = r ?: ledger_sync(f, l, common, e) ?: registry_refresh(f, NULL, e);
     if (r == 0 && l->n == 0)
         r = ledger_append(
             f, l, text_object(&f->a, "kind", "fleet", "id", f->roster.settings.id, NULL), e);
@@ -277,6 +279,9 @@ static int open_copy(struct fleet *f, struct ledger *l, struct err *e)
 {
     int r = ledger_load(l, COPIES_DIR, e);
 
+    /* Of a damaged copy, l has the entries before the damage, and etcd gives it the rest. */
+    if (r == ERR_NOT_TRUSTED && rename(LEDGER_FILE, LEDGER_FILE ".damaged") == 0)
+        r = 0;
     if (r == 0 && is_left_over(f, l)) {
         ledger_deinit(l);
         ledger_init(l, &f->a);
@@ -300,7 +305,7 @@ int ledger_update(struct fleet *f, struct ledger *l, struct err *e)
     if (r == ERR_NOT_TRUSTED)
         err_say(e, r, "%s; if this server's is wrong, move " COPIES_DIR " away", e->msg);
     /* A copy that cannot be looked at is written again, which reports the failure. */
-    (void)stat(COPIES_DIR "/" LEDGER_NAME, &saved);
+    (void)stat(LEDGER_FILE, &saved);
     const int written = (size_t)saved.st_size < l->text.n ? ledger_save(l, r < 0 ? NULL : e) : 0;
     return r ?: written;
 }

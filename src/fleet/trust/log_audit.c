@@ -31,7 +31,8 @@ static int read_policy(struct fleet *f, struct log_audit *audit, const char *nam
     r = r
             ?: policy_file_read(&task, text_fmt(&task.a, "%s/policies/%s", audit->dir, name), key,
                                 &p, e);
-    if (r < 0)
+    /* A policy that the fleet has never had, such as a signed draft, excuses nothing. */
+    if (r < 0 || (audit->whole.n && !json_get(audit->ledger.policies, name)))
         return r;
     struct tpm_release *kept = arena_alloc(&f->a, (p.n_releases + 1) * sizeof *kept);
     struct tpm_policy_acknowledgement *known =

@@ -116,7 +116,7 @@ int log_backup_save(struct fleet *f, const char *path, uint64_t spare, struct er
     struct json *ids = NULL;
     int r = ledger < 0 ? ledger : log_list_dir(&f->a, COPIES_DIR "/machines", &ids, e);
 
-    r = r ?: add_name(&names, COPIES_DIR "/" LEDGER_NAME, e);
+    r = r ?: add_name(&names, LEDGER_FILE, e);
     r = r ?: add_name(&names, COPIES_DIR "/keys", e) ?: add_name(&names, COPIES_DIR "/policies", e);
     for (enum copy_kind k = 0; r == 0 && k < LOG_KINDS; k++)
         r = find_share(f, ids, k, &shares[k], &spare, e);
@@ -148,18 +148,26 @@ static int note_starts(struct fleet *f, const char *copies, const char *id, stru
                                  json_text(&f->a, record), e);
 }
 
+/* Whether the machine's own ledger has all of that in the directory. One that cannot be read has
+ * not. */
+static bool has_ledger_of(struct fleet *f, const char *dir)
+{
+    cleanup_ledger struct ledger own, saved;
+
+    ledger_init(&own, &f->a);
+    ledger_init(&saved, &f->a);
+    return ledger_load(&own, COPIES_DIR, NULL) == 0 && ledger_load(&saved, dir, NULL) == 0 &&
+           own.n && slice_starts(buf_slice(&own.text), buf_slice(&saved.text));
+}
+
 int log_backup_restore(struct fleet *f, const char *path, const char *scratch, struct err *e)
 {
     const char *const argv[] = {"tar", "-xzmf", path, "-C", scratch, NULL};
-    cleanup_ledger struct ledger present;
     struct json *ids = NULL;
-
-    ledger_init(&present, &f->a);
-    /* A ledger that cannot be read is set aside with its directory. */
-    if (ledger_load(&present, COPIES_DIR, e) == 0 &&
-        strcmp(present.fleet, f->roster.settings.id) == 0)
-        return 0;
     int r = fleet_make_dir(scratch, 0700, e) ?: run_tar(argv, SLICE_EMPTY, e);
+
+    if (r == 0 && has_ledger_of(f, scratch))
+        return 0;
     r = r ?: log_list_dir(&f->a, text_fmt(&f->a, "%s/machines", scratch), &ids, e);
     json_each (id, ids)
         r = r ?: note_starts(f, scratch, text_copy(&f->a, id->text), e);

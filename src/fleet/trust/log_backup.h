@@ -13,7 +13,8 @@
  * ERR_IN_USE if the copies stay locked. */
 int log_backup_save(struct fleet *f, const char *path, uint64_t spare, struct err *e);
 /* Makes that file's content the copies of this server, by way of a new directory `scratch` in
- * STATE_DIR. Copies that the machine still has from this fleet are kept instead. */
+ * STATE_DIR. Copies that the machine still has are kept instead if their ledger is as long as
+ * the backup's, and are otherwise set aside. */
 int log_backup_restore(struct fleet *f, const char *path, const char *scratch, struct err *e);
 
 #endif

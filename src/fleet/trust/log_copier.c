@@ -27,7 +27,8 @@
 #define STALLED_S 1800
 /* For so long after its join, a server waits for the copies of a server that does not respond.
  * After that it takes what the machines themselves still have. */
-#define PEER_WAIT_S 900
+#define PEER_WAIT_S   900
+#define FETCH_PAUSE_S 3600
 
 /* For each kind of log, the fraction of the file system that all copies share, and the limit on one
  * copy. An audit reads rkt's log into memory, and vault itself keeps half as much as its limit
@@ -72,11 +73,33 @@ static int update_ledger(struct run *run, struct err *e)
 
 /* --- the copies of other servers --- */
 
-static bool may_wait_for_peers(const struct run *run)
+static bool is_new_server(const struct run *run)
 {
     const struct machine *self = roster_find_key(&run->f->roster, run->f->self.key);
 
-    return run->peers.silent->n && self && llabs(fleet_now_s() - self->tpm.since_s) < PEER_WAIT_S;
+    return self && llabs(fleet_now_s() - self->tpm.since_s) < PEER_WAIT_S;
+}
+
+/* A copy that no server could supply intact is asked for again only after FETCH_PAUSE_S, because
+ * each attempt reads all of it. */
+static int fetch(struct run *run, struct fleet *task, const struct ledger_log *log,
+                 struct json *record, struct err *e)
+{
+    const struct log_extent own = log_record_extent(record);
+    const char *dir = log_copy_dir(&task->a, COPIES_DIR, log->id);
+    const int64_t failed_s = json_get_i64(record, "fetch_failed_s", 0);
+
+    if (!run->terms.all && llabs(fleet_now_s() - failed_s) < FETCH_PAUSE_S)
+        return err_say(e, ERR_MALFORMED, "%s", text_member(&task->a, record, "fetch_failure"));
+    const int r = log_peer_fetch(&run->peers, &run->f->roster, run->f->self.key, log, &own, e);
+    if (r != ERR_MALFORMED)
+        return r;
+    json_set_cstr(record, "fetch_failed_s", json_i64(&task->a, fleet_now_s()));
+    json_set_cstr(record, "fetch_failure", json_cstr(&task->a, e->msg));
+    (void)(fleet_make_dir(dir, 0700, NULL)
+               ?: log_write_text(task, text_fmt(&task->a, "%s/record.json", dir),
+                                 json_text(&task->a, record), NULL));
+    return r;
 }
 
 /* Fetches a log's copy if this server has none, if it has less than the ledger names, or if the
@@ -84,7 +107,6 @@ static bool may_wait_for_peers(const struct run *run)
 static bool catch_up(struct run *run, const struct ledger_log *log)
 {
     cleanup_fleet struct fleet task;
-    const struct fleet *f = run->f;
     struct json *record = NULL;
     struct err e = {0};
 
@@ -93,19 +115,22 @@ static bool catch_up(struct run *run, const struct ledger_log *log)
         return true;
     const struct log_extent own = log_record_extent(record);
     const bool may_exist = !run->checkpoints || json_get(run->checkpoints, log->id);
-    const bool is_behind = log->ended_seq ? log_extent_is_longer(&log->extent, &own)
-                                          : may_exist && (!json_get(record, "request") ||
-                                                          json_get_bool(record, "behind", false));
+    const bool is_absent = may_exist && !json_get(record, "request");
+    const bool has_gap = json_get_bool(record, "behind", false);
+    const bool is_behind =
+        log->ended_seq ? log_extent_is_longer(&log->extent, &own) : is_absent || has_gap;
     /* Until the ledger has the key, a peer's copy could not be verified. It is then very young. */
     if (!is_behind || !*log->key)
         return true;
-    int r = log_peer_fetch(&run->peers, &f->roster, f->self.key, log, &own, &e);
-    if (r == 0 && may_wait_for_peers(run))
+    int r = fetch(run, &task, log, record, &e);
+    /* A gap is blamed on the machine only once each server has said that it cannot fill it. */
+    const bool waits = r <= 0 && run->peers.silent->n && (has_gap || is_new_server(run));
+    if (r == 0 && waits)
         r = err_say(&e, ERR_UNAVAILABLE, "it waits for the copy that the server %.*s may have",
                     SLICE_ARG(run->peers.silent->first->key));
     if (r < 0)
         note_failure(run, log->id, &e);
-    return r >= 0 || (r != ERR_DEADLINE && !may_wait_for_peers(run));
+    return !waits && r != ERR_DEADLINE;
 }
 
 static void catch_up_on_former_machines(struct run *run)
@@ -141,8 +166,6 @@ static int limit_former_copy(const struct run *run, const char *id, const uint64
         }
         if (r == 0 && has_ended && c.bytes > room[k])
             r = log_copy_choose_start(&c, room[k], fleet_now_s(), &extent.start[k], e);
-        if (c.n)
-            extent.start[k] = MAX(extent.start[k], has_ended ? c.segments[0].start : 0);
         used[k] += c.bytes;
     }
     if (r < 0 || !json_get(record, "request") || memcmp(&before, &extent, sizeof extent) == 0)
@@ -220,7 +243,7 @@ static int prepare(struct run *run, struct err *e)
                 (struct log_turn){m, id, log_extent_read(json_get(run->checkpoints, id)), is_self};
     }
     catch_up_on_former_machines(run);
-    return log_write_text(f, COPIES_DIR "/members.json", json_text(&f->a, members), e)
+    return log_peer_finish(&run->peers, e) ?: log_write_text(f, COPIES_DIR "/members.json", json_text(&f->a, members), e)
                ?: divide_space(run, members, may_prune, e);
 }
 
@@ -336,7 +359,24 @@ int log_copier_run(struct fleet *f, bool all, struct err *e)
     return log_write_text(f, PROBLEM_FILE, json_text(&f->a, state), r < 0 ? NULL : e) ?: r;
 }
 
-static void copy_last_lines(const char *name)
+/* Takes one machine's turn while another run has the lock. That run fetches and prunes. */
+static void copy_beside_run(struct run *run, const struct machine *m)
+{
+    (void)update_ledger(run, &(struct err){0});
+    struct log_turn turn = {m, ledger_id(&run->ledger, &run->f->a, m->name, m->key, m->tpm.ek)};
+    const struct ledger_log *log = ledger_find(&run->ledger, turn.id);
+    struct json *record = NULL;
+
+    for (enum copy_kind k = 0; k < LOG_KINDS; k++)
+        run->terms.share[k] = limits[k].max;
+    /* A first copy is left to the run, which asks the other servers for it. */
+    if (log && log_read_record(run->f, COPIES_DIR, log->id, &record, &(struct err){0}) == 0 &&
+        json_get(record, "request"))
+        take_turn(run, &turn);
+}
+
+/* Failures are ignored, because the audit shows the time up to which the logs were copied. */
+static void copy_last_lines(const struct machine *m)
 {
     cleanup_shared_lock int lock = fleet_lock_shared("log-copier", REMOVAL_MS, &(struct err){0});
     cleanup_fleet struct fleet task;
@@ -347,10 +387,12 @@ static void copy_last_lines(const char *name)
     if (fleet_load_member(&task, ROLE_SERVER, &e) < 0)
         return;
     run_init(&run, &task, REMOVAL_MS);
-    run.only = name;
+    run.only = m->name;
     run.terms.all = true;
-    /* A failure is ignored, because the audit shows the time up to which the logs were copied. */
-    (void)(lock < 0 ? update_ledger(&run, &e) : copy_all(&run, &e, &e));
+    if (lock < 0)
+        copy_beside_run(&run, m);
+    else
+        (void)copy_all(&run, &e, &e);
     ledger_deinit(&run.ledger);
 }
 
@@ -358,7 +400,7 @@ int log_copier_before_removal(struct fleet *f, const struct machine *m, struct e
 {
     if (!f->roster.settings.trusted || m->removing)
         return 0;
-    copy_last_lines(m->name);
+    copy_last_lines(m);
     if (m->role == ROLE_SERVER && log_peer_is_fetching(f))
         return err_say(e, ERR_UNAVAILABLE,
                        "%s is still fetching the copies of the logs from the other servers",

@@ -66,6 +66,11 @@ int log_set_copies_aside(struct fleet *f, struct err *e)
     return 0;
 }
 
+int log_lock_copy(struct arena *a, const char *id, unsigned wait_ms, struct err *e)
+{
+    return fleet_lock_shared(text_fmt(a, "log-%s", id), wait_ms, e);
+}
+
 const char *log_copy_dir(struct arena *a, const char *copies, const char *id)
 {
     return text_fmt(a, "%s/machines/%s", copies, id);
@@ -323,7 +328,7 @@ int log_copy_prune(struct log_copy *c, uint64_t start, struct err *e)
 {
     int r = 0;
 
-    for (; r == 0 && c->n > 1 && c->segments->start < start; c->segments++, c->n--) {
+    for (; r == 0 && c->n > 1 && c->segments[1].start <= start; c->segments++, c->n--) {
         r = fleet_remove_file(c->segments->path, e);
         c->bytes -= c->segments->bytes;
     }

@@ -54,6 +54,9 @@ int log_write_text(struct fleet *f, const char *path, struct slice text, struct 
 int log_check_disk(const char *dir, struct err *e);
 /* Renames COPIES_DIR, if it exists, to a name with the time. */
 int log_set_copies_aside(struct fleet *f, struct err *e);
+/* Takes the lock that a change of one machine's copies needs, and returns what fleet_lock_shared
+ * does. */
+int log_lock_copy(struct arena *a, const char *id, unsigned wait_ms, struct err *e);
 /* Returns the directory of one machine in a directory of copies. */
 const char *log_copy_dir(struct arena *a, const char *copies, const char *id);
 /* Returns the path of the key for the policy of that file name, which has a dot. */
@@ -81,7 +84,7 @@ int log_copy_check_end(const struct log_copy *c, struct runlog_expected expected
 /* Raises *start to the position from which on the copy has at most `bytes`, as far as it may. */
 int log_copy_choose_start(const struct log_copy *c, uint64_t bytes, int64_t now_s, uint64_t *start,
                           struct err *e);
-/* Removes the segments before that position. */
+/* Removes the segments that end before that position. */
 int log_copy_prune(struct log_copy *c, uint64_t start, struct err *e);
 
 /* These convert a checkpoint to and from JSON. The reader borrows from obj, and leaves zeros for

@@ -69,6 +69,7 @@ struct fetch {
     const struct ledger_log *log;
     const struct machine *from; /* The server with the longest copy, or NULL. */
     struct json *offer;         /* That server's record and files. */
+    struct json *tried; /* An object with the names of the servers whose copies have failed. */
 };
 
 static bool is_time_up(const struct fetch *x)
@@ -81,9 +82,11 @@ static void choose_peer(struct fetch *x, const struct roster *roster, const char
 {
     const struct json *body = text_object(&x->f->a, "machine", x->log->id, NULL);
 
+    x->from = NULL;
     roster_each_server (m, roster) {
         struct json *offer = NULL;
-        if (strcmp(m->key, self) == 0 || json_get(x->peers->silent, m->name))
+        if (strcmp(m->key, self) == 0 || json_get(x->peers->silent, m->name) ||
+            json_get(x->tried, m->name))
             continue;
         const int r = api_call_large(x->f, m, LOG_PEER_ROUTE, body, API_NAMED_TIMEOUT_MS, &offer,
                                      &(struct err){0});
@@ -159,7 +162,8 @@ static int write_record(const struct fetch *x, const char *dir, struct err *e)
 static int put_in_place(const struct fetch *x, const char *dir, struct err *e)
 {
     const char *own = log_copy_dir(&x->f->a, COPIES_DIR, x->log->id);
-    int r = fleet_make_dir(own, 0700, e);
+    cleanup_shared_lock int lock = log_lock_copy(&x->f->a, x->log->id, API_TIMEOUT_MS, e);
+    int r = lock < 0 ? lock : fleet_make_dir(own, 0700, e);
 
     if (r < 0)
         return r;
@@ -169,9 +173,21 @@ static int put_in_place(const struct fetch *x, const char *dir, struct err *e)
     return r < 0 ? err_set(e, r, "replace %s", own) : 0;
 }
 
+/* An earlier call may have left files of another server, whose segments end elsewhere. */
+static int remove_unoffered(const struct fetch *x, const char *dir, struct err *e)
+{
+    struct json *names = NULL;
+    int r = log_list_dir(&x->f->a, dir, &names, e);
+
+    json_each (name, names)
+        if (r == 0 && !json_get_slice(json_get(x->offer, "files"), name->text))
+            r = fleet_remove_file(text_fmt(&x->f->a, "%s/%.*s", dir, SLICE_ARG(name->text)), e);
+    return r;
+}
+
 static int fetch_copy(const struct fetch *x, const char *dir, struct err *e)
 {
-    int r = fleet_make_dir(dir, 0700, e);
+    int r = fleet_make_dir(dir, 0700, e) ?: remove_unoffered(x, dir, e);
 
     json_each (file, json_get(x->offer, "files"))
         r = r ?: fetch_file(x, dir, file, e);
@@ -185,19 +201,29 @@ int log_peer_fetch(struct log_peers *peers, const struct roster *roster, const c
                    const struct ledger_log *log, const struct log_extent *own, struct err *e)
 {
     cleanup_fleet struct fleet f;
-    struct fetch x = {&f, peers, log};
+    int r = 0;
 
     fleet_init(&f);
+    struct fetch x = {&f, peers, log, .tried = json_obj(&f.a)};
     const char *dir = log_copy_dir(&f.a, INCOMING_DIR, log->id);
-    choose_peer(&x, roster, self, *own);
-    const int r = x.from ? fetch_copy(&x, dir, e) : 0;
-    if (r == ERR_DEADLINE && is_time_up(&x))
-        return r;
-    /* A server whose copy has failed is passed over, so that the next call can take another's. */
-    if (r < 0)
-        json_set_cstr(peers->silent, x.from->name, json_null(peers->a));
-    const int removed = file_remove_tree(AT_FDCWD, dir, r < 0 ? &(struct err){0} : e);
-    return r ?: removed ?: x.from != NULL;
+    for (choose_peer(&x, roster, self, *own); x.from; choose_peer(&x, roster, self, *own)) {
+        r = fetch_copy(&x, dir, e);
+        if (r == ERR_DEADLINE && is_time_up(&x)) {
+            peers->is_unfinished = true;
+            return r;
+        }
+        /* What cannot be removed here makes log_peer_finish fail. */
+        (void)file_remove_all(AT_FDCWD, dir);
+        if (r == 0)
+            return 1;
+        json_set_cstr(x.tried, x.from->name, json_null(&f.a));
+    }
+    return r;
+}
+
+int log_peer_finish(const struct log_peers *peers, struct err *e)
+{
+    return peers->is_unfinished ? 0 : file_remove_tree(AT_FDCWD, INCOMING_DIR, e);
 }
 
 bool log_peer_is_fetching(struct fleet *f)

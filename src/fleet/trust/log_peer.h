@@ -20,16 +20,21 @@ int log_peer_serve(struct fleet *f, const struct json *body, struct json **ret, 
 struct log_peers {
     struct arena *a;
     uint64_t end_ns; /* The monotonic time at which fetching stops. */
-    /* The names of the servers that have failed, which are not asked again. It is an object in a.
+    /* The names of the servers that have not responded, which are not asked again. It is an object
+     * in a.
      */
     struct json *silent;
+    bool is_unfinished; /* The time has run out during a fetch. */
 };
 
 /* Replaces this server's copy of the log by the longest that another server has, if that is longer
  * than `own`. The caller has the lock "log-copier". Returns 1 if it has done so, 0 if no server
- * that responds has such a copy, ERR_DEADLINE if the next call has to go on, or another failure. */
+ * that responds has such a copy, ERR_DEADLINE if the next call has to go on, or the failure of the
+ * last server that has one. That is ERR_MALFORMED if its copy is not as the TPM has signed it. */
 int log_peer_fetch(struct log_peers *peers, const struct roster *roster, const char *self,
                    const struct ledger_log *log, const struct log_extent *own, struct err *e);
+/* Ends the fetching of a run, and removes what no later run needs. Returns 0 or a negated errno. */
+int log_peer_finish(const struct log_peers *peers, struct err *e);
 /* Whether a fetch has begun and not finished. */
 bool log_peer_is_fetching(struct fleet *f);
 

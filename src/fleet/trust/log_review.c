@@ -102,8 +102,10 @@ static void take_anchor(const struct review *v, const struct runlog_entry *ancho
     const struct tpm_pcrs pcrs = runlog_anchor_pcrs(anchor);
     struct json *boot = roster_part(v->a, v->boots, boot_key(v, v->epoch, anchor->boot));
 
-    if (!boot->n)
+    if (!boot->n) {
         json_set_cstr(boot, "time", json_cstr(v->a, time_text(v->a, anchor->time_ns)));
+        json_set_cstr(boot, "anchor", json_i64(v->a, (int64_t)anchor->counter));
+    }
     json_set_cstr(boot, "epoch", json_i64(v->a, v->epoch));
     if (anchor->time_ns >= v->audit->since_ns)
         json_set_cstr(boot, "boot", json_i64(v->a, anchor->boot));
@@ -146,11 +148,11 @@ static void take_break(void *review, const struct runlog_break *found)
     if (found->kind == RUNLOG_CLEARED)
         json_add(v->clearings, json_i64(v->a, (int64_t)found->line));
     else if (found->time_ns >= v->audit->since_ns)
-        add_past_problem(v, text_fmt(v->a, "%s missing after %s",
+        add_past_problem(v, text_fmt(v->a, "%s missing after %s, before line %" PRIu64,
                                      found->kind == RUNLOG_PCR_GAP
                                          ? "PCR 15 shows that an entry is"
                                          : "the TPM's counter shows that an anchor is",
-                                     time_text(v->a, found->before_ns)));
+                                     time_text(v->a, found->before_ns), found->line));
 }
 
 /* Begins a new epoch if the entry in this line is the first after the TPM was cleared. */
@@ -219,9 +221,12 @@ static void name_releases(const struct review *v)
         if (!json_get(boot, "boot"))
             continue;
         json_add(json_get(v->report, "boots"), json_clone(v->a, boot));
+        /* The anchor's number makes the text unique, since the machine chooses the time. */
         if (!json_get_str(boot, "release").n)
-            add_past_problem(v, text_fmt(v->a, "at %s it ran a system that no policy allows",
-                                         text_member(v->a, boot, "time")));
+            add_past_problem(
+                v,
+                text_fmt(v->a, "at %s it ran a system that no policy allows (anchor %" PRId64 ")",
+                         text_member(v->a, boot, "time"), json_get_i64(boot, "anchor", 0)));
     }
 }
 
@@ -232,8 +237,11 @@ static int list_copy(const struct review *v, enum copy_kind kind, struct log_cop
     const int r = log_copy_list(v->a, v->dir, kind, ret, e);
 
     *ret_start = v->start[kind];
-    for (; ret->n && ret->segments->start < *ret_start; ret->n--)
+    for (; ret->n > 1 && ret->segments[1].start <= *ret_start; ret->n--)
         ret->segments++;
+    /* Another server, whose segments are not these, may have chosen the beginning. */
+    if (ret->n)
+        *ret_start = MIN(*ret_start, ret->segments->start);
     return r;
 }
 
@@ -270,8 +278,10 @@ static int review_rkt(struct review *v, EVP_PKEY *key, struct err *e)
     take_entries(v, slice_skip(buf_slice(&log), size), v->verdict.anchored_line + 1);
     name_releases(v);
     if (start)
-        json_add(shown,
-                 json_fmt(v->a, "The server has pruned the first %" PRIu64 " bytes.", start));
+        json_add(shown, json_fmt(v->a,
+                                 "The server has pruned the first %" PRIu64
+                                 " bytes, or the machine had erased them before.",
+                                 start));
     for (struct slice rest = buf_slice(&notes); rest.n && shown->n < SHOWN_MAX;)
         json_add(shown, printable(v->a, slice_trim(runlog_take_line(&rest), "\n")));
     return r;

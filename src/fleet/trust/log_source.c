@@ -142,40 +142,6 @@ static int read_vault(struct part *p, struct err *e)
     return MIN(r, 0);
 }
 
-static int read_rkt(struct part *p, struct err *e)
-{
-    cleanup_close int fd = open(RUNLOG_FILE, O_RDONLY | O_CLOEXEC);
-    const uint64_t at = p->from + p->skip;
-
-    if (fd < 0 || buf_reserve(&p->data, p->data.max) < 0)
-        return err_set(e, -errno, "open " RUNLOG_FILE);
-    const ssize_t n =
-        at < p->to ? pread(fd, p->data.p, MIN(p->to - at, p->data.max), (off_t)at) : 0;
-    if (n < 0)
-        return err_set(e, -errno, "read " RUNLOG_FILE);
-    p->data.n = (size_t)n;
-    return 0;
-}
-
-static int check_trusted(const struct fleet *f, struct err *e)
-{
-    return f->roster.settings.trusted ? 0 : err_say(e, ERR_USAGE, "the fleet is not trusted");
-}
-
-int log_source_part(struct fleet *f, const struct json *body, struct json **ret, struct err *e)
-{
-    const bool of_vault = slice_eq_str(json_get_str(body, "log"), log_kind_names[LOG_OF_VAULT]);
-    struct part p = {(uint64_t)json_get_i64(body, "from", 0),
-                     (uint64_t)json_get_i64(body, "to", 0),
-                     (uint64_t)json_get_i64(body, "skip", 0),
-                     {.max = LOG_PART_BYTES}};
-    const int r = check_trusted(f, e) ?: (of_vault ? read_vault : read_rkt)(&p, e);
-
-    *ret = text_object(&f->a, "data", text_base64(&f->a, buf_slice(&p.data)), NULL);
-    buf_deinit(&p.data);
-    return r;
-}
-
 /* Gives the position of the first entry that begins at or after `from`. It skips erased bytes. */
 static int find_entry(int fd, uint64_t from, uint64_t *ret)
 {
@@ -200,6 +166,55 @@ static int find_entry(int fd, uint64_t from, uint64_t *ret)
     return -ENODATA;
 }
 
+/* Gives the position at which a log of that size begins, which is 0 until it has been rotated. */
+static int find_start(int fd, uint64_t size, uint64_t *ret, struct err *e)
+{
+    uint8_t first = 1;
+    int r = size > RUNLOG_KEPT_BYTES && pread(fd, &first, 1, 0) < 0 ? -errno : 0;
+
+    *ret = 0;
+    if (r == 0 && !first)
+        r = find_entry(fd, 0, ret);
+    return r < 0 ? err_set(e, r, "find the beginning of " RUNLOG_FILE) : 0;
+}
+
+static int read_rkt(struct part *p, struct err *e)
+{
+    cleanup_close int fd = open(RUNLOG_FILE, O_RDONLY | O_CLOEXEC);
+    const uint64_t at = p->from + p->skip;
+    uint64_t start;
+
+    if (fd < 0 || buf_reserve(&p->data, p->data.max) < 0)
+        return err_set(e, -errno, "open " RUNLOG_FILE);
+    const ssize_t n =
+        at < p->to ? pread(fd, p->data.p, MIN(p->to - at, p->data.max), (off_t)at) : 0;
+    if (n < 0)
+        return err_set(e, -errno, "read " RUNLOG_FILE);
+    p->data.n = (size_t)n;
+    /* Another server's checkpoint may have rotated the log meanwhile. */
+    const int r = find_start(fd, p->to, &start, e);
+    return r == 0 && at < start ? err_say(e, ERR_UNAVAILABLE, "the log has just been rotated") : r;
+}
+
+static int check_trusted(const struct fleet *f, struct err *e)
+{
+    return f->roster.settings.trusted ? 0 : err_say(e, ERR_USAGE, "the fleet is not trusted");
+}
+
+int log_source_part(struct fleet *f, const struct json *body, struct json **ret, struct err *e)
+{
+    const bool of_vault = slice_eq_str(json_get_str(body, "log"), log_kind_names[LOG_OF_VAULT]);
+    struct part p = {(uint64_t)json_get_i64(body, "from", 0),
+                     (uint64_t)json_get_i64(body, "to", 0),
+                     (uint64_t)json_get_i64(body, "skip", 0),
+                     {.max = LOG_PART_BYTES}};
+    const int r = check_trusted(f, e) ?: (of_vault ? read_vault : read_rkt)(&p, e);
+
+    *ret = text_object(&f->a, "data", text_base64(&f->a, buf_slice(&p.data)), NULL);
+    buf_deinit(&p.data);
+    return r;
+}
+
 /* Erases the old part of rkt's log once a server has `copied` that many bytes, and gives the
  * position at which the log then begins. The file keeps its size and has a hole instead, so that no
  * position changes, and no writer has to know. */
@@ -207,18 +222,15 @@ static int rotate(const struct fleet *f, uint64_t copied, uint64_t size, uint64_
                   struct err *e)
 {
     cleanup_close int fd = open(RUNLOG_FILE, O_RDWR | O_CLOEXEC);
-    uint8_t first = 1;
     uint64_t start = 0;
 
     *ret_start = 0;
-    if (size <= RUNLOG_KEPT_BYTES)
-        return 0;
-    int r = fd < 0 || pread(fd, &first, 1, 0) < 0 ? -errno : 0;
-    if (r == 0 && !first)
-        r = find_entry(fd, 0, ret_start);
+    if (fd < 0)
+        return err_set(e, -errno, "open " RUNLOG_FILE);
+    const int r = find_start(fd, size, ret_start, e);
     const bool is_due = MIN(copied, size) > *ret_start + 2 * RUNLOG_KEPT_BYTES;
     if (r < 0 || !is_due || f->roster.settings.level < LEVEL_AUDIT_LEDGER)
-        return r < 0 ? err_set(e, r, "find the beginning of " RUNLOG_FILE) : 0;
+        return r;
     /* On a file system without holes the log only keeps growing, which must not stop its copying.
      */
     if (find_entry(fd, MIN(copied, size) - RUNLOG_KEPT_BYTES - LOG_PART_BYTES, &start) == 0 &&

@@ -131,17 +131,21 @@ static int make_request(const struct turn *t, struct log_copy copies[LOG_KINDS],
 
 /* Decides how rkt's copy goes on if the machine has rotated its log up to `start`. An empty copy
  * begins there, for which the request has to be made again, and this then returns -EAGAIN. */
-static int follow_rotation(const struct turn *t, struct log_copy *c, uint64_t start, struct err *e)
+static int follow_rotation(const struct turn *t, struct log_copy *c, uint64_t start, uint64_t size,
+                           struct err *e)
 {
     struct log_extent extent = log_record_extent(t->record);
     const bool was_behind = json_get_bool(t->record, "behind", false);
     const bool is_behind = c->n && c->next < start;
 
+    /* Nothing signs `start`, so a machine could otherwise keep all of its log out of the copy. */
+    if (start && (start > size || size - start < RUNLOG_KEPT_BYTES))
+        return err_say(e, ERR_NOT_TRUSTED, "more of rkt's log was erased than a rotation does");
     json_set_cstr(t->record, "behind", json_bool(&t->f->a, is_behind));
     /* Between two turns, the copier asks the other servers for what this copy lacks. */
     if (is_behind)
         return err_say(e, was_behind ? ERR_NOT_TRUSTED : ERR_UNAVAILABLE,
-                       "rkt's log was rotated beyond the end of its copy");
+                       "no server has the entries of rkt's log that the machine has rotated away");
     if (c->n)
         return 0;
     c->next = start;
@@ -192,7 +196,7 @@ static int copy_logs(const struct turn *t, struct err *e)
     note_unlogged(t, response);
     r = r
             ?: follow_rotation(t, &copies[LOG_OF_RKT], (uint64_t)json_get_i64(response, "start", 0),
-                               e);
+                               checkpoint.size, e);
     for (enum copy_kind k = 0; r == 0 && k < LOG_KINDS; k++)
         r = copy_log(t, &copies[k], &expected, e);
     r = r ?: check_known(t, &checkpoint, e);
@@ -253,7 +257,8 @@ int log_turn_take(const struct log_terms *terms, struct log_turn *turn, struct e
                      dir,
                      &turn->known,
                      clock_mono_ns(&clock_system) + terms->turn_ms * NS_PER_MS};
-    int r = fleet_make_dir(dir, 0700, e) ?: log_read_object(&f, path, &t.record, e);
+    cleanup_shared_lock int lock = log_lock_copy(&f.a, turn->id, terms->turn_ms, e);
+    int r = lock < 0 ? lock : fleet_make_dir(dir, 0700, e) ?: log_read_object(&f, path, &t.record, e);
     const struct json *last = json_get(t.record, "request");
     const int64_t copied_s = json_get_i64(last, "time_s", 0);
     const int64_t age_s = llabs(fleet_now_s() - (copied_s ?: m->tpm.since_s));
