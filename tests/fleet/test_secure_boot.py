@@ -1,7 +1,7 @@
 """New keys of Secure Boot and new firmware need no recovery key.
 
-ovmf/ has the event logs of a virtual machine with OVMF, from before and after it was given the three updates there. The demo `trust`
-boots such a change.
+ovmf/ has the event logs of a virtual machine with OVMF, from before and after it was given the three updates there, and from a boot of
+a release with the key that db has gained.
 """
 import base64
 import dataclasses
@@ -138,9 +138,9 @@ def m(tmp_path: Path) -> Iterator[Machine]:
             (tmp_path / "disk").unlink()
 
 
-@pytest.mark.parametrize("name", ["before", "after"])
-def test_the_model_measures_what_ovmf_has(name: str) -> None:
-    modelled = [hashlib.sha256(data).digest() for pcr, _, data, _ in Firmware(variables_of(name)).events("1") if pcr == 7]
+@pytest.mark.parametrize("name, release", [("before", "1"), ("after", "1"), ("second-key", "1s")])
+def test_the_model_measures_what_ovmf_has(name: str, release: str) -> None:
+    modelled = [hashlib.sha256(data).digest() for pcr, _, data, _ in Firmware(variables_of(name)).events(release) if pcr == 7]
     assert modelled == [digest for _, _, digest, _ in captured(name)]
 
 
@@ -180,6 +180,15 @@ def test_a_release_with_another_key_unlocks_and_can_fall_back(m: Machine) -> Non
     assert "next boot would fail" in m.warning()
     m.write(db=(m.top / "second.esl").read_bytes())
     assert m.warning() == "" and m.opens("1s", "a")
+
+
+def test_the_service_ends_a_used_wait_and_warns_of_changed_keys(m: Machine) -> None:
+    until_it_warns = ("sh", "-c", '"$@" & while kill -0 $! && [ ! -e /run/stead-os/boot-warning ]; do sleep 0.1; done; kill $!', "sh")
+    m.update("expect", "--new-firmware")
+    assert m.opens(version=b"2", more_keys=b"DMA")
+    m.write(dbx=DBX_ONCE)
+    m.run("daemon", prefix=until_it_warns)
+    assert "would need the recovery key" in (m.os / "boot-warning").read_text() and not m.opens()
 
 
 def test_bad_updates_are_refused(m: Machine) -> None:
@@ -265,6 +274,8 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         # A variable is written before the policy allows it.
         write_variables(dbx=DBX_ONCE)
         assert "stead trust collect" in refusal(a, PERMIT) and "stead trust collect" in m.warning()
+        a.sh("cat >/run/stead-os/boot-warning", stdin=m.warning())
+        a.until("{ stead status || true; } | grep 'would need the recovery key'")
         assert "the policy plans this" in m.refusal("expect")
         assert "Entries added to policy: 3" in a.sh("stead trust collect policy --db ovmf/db.auth --dbx ovmf/dbx1.auth")
         assert "unchanged" in a.sh("stead trust collect policy --db ovmf/db.auth --dbx ovmf/dbx1.auth")
