@@ -1,7 +1,9 @@
 """Which keys may sign a release: the policy's list, the running release's key, and --key."""
 import base64
 import json
+import struct
 import subprocess
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -106,6 +108,22 @@ def test_a_disk_is_not_written_with_a_release_of_another_key(office: Office) -> 
         (office.dir / "image").unlink()
 
 
+def test_a_renewed_certificate_needs_its_own_entry_in_db(office: Office, signers: dict[str, Signer]) -> None:
+    def admit(certificate: bytes) -> str:
+        store(office.dir / "next", signer.release("next", certificate=base64.b64encode(certificate).decode()))
+        return office.stead("trust admit policy next --from old --db db.esl", 1)
+
+    signer = signers["old"]
+    request = ("req", "-x509", "-key", signer.key, "-outform", "DER", "-subj")
+    enrolled = signer.openssl("x509", "-in", office.dir / "old.pem", "-outform", "DER")
+    x509_type, entry = uuid.UUID("a5c059a1-94e4-4aa7-87b5-ab155c2bf072").bytes_le, bytes(16) + enrolled
+    store(office.dir, {"db.esl": x509_type + struct.pack("<III", 28 + len(entry), 0, len(entry)) + entry})
+    assert "db.esl lacks the certificate" in admit(signer.openssl(*request, "/CN=old"))
+    # These two pass that check, and fail only because the policy is empty.
+    assert "no entry of the policy" in admit(enrolled)
+    assert "no entry of the policy" in admit(signer.openssl(*request, "/CN=issued", "-CA", office.dir / "old.pem", "-CAkey", signer.key))
+
+
 def apply(change: str, flags: str = "") -> str:
     """Returns the commands that change the policy, sign it and apply it."""
     return f"{change}; stead trust sign policy --key key; stead trust apply policy --key public {flags}"
@@ -155,6 +173,9 @@ def test_a_rollout_follows_the_list_in_a_fleet_that_is_not_trusted(signers: dict
         def set_level(level: int) -> None:
             a.sh(f"stead etcdctl get --print-value-only {SETTINGS} | jq -c '.level = {level}' | stead etcdctl put {SETTINGS}")
             a.until(f"jq -e '(.settings.level // 0) == {level}' /var/lib/stead-fleet/roster.json")
+
+        store(a.root, {"plain": EMPTY_POLICY.encode()})
+        assert "expect --new-firmware' on w" in a.sh("stead trust collect plain --new-firmware a,w 2>&1", status=2)
 
         set_level(0)
         assert "raise the fleet's level" in refusal(a, apply("true"))

@@ -61,13 +61,24 @@ class Firmware:
     version: bytes = b"1"
     more_keys: bytes = b""  # Later firmware may measure more into PCR 7.
     loader: bytes = b""  # A program that is started before the release.
+    driver: bytes = b""  # The entry of db that verifies a card's driver.
+    db_before_setup: bytes = b""  # The value that db had at power-on, if the setup has changed it.
+    hides_secure_boot: bool = False  # Some firmware measures SecureBoot as empty.
 
     def events(self, release: str) -> list[tuple[int, int, bytes, bytes]]:
         def variable(kind: int, name: str, value: bytes) -> tuple[int, int, bytes]:
             return 7, kind, VENDORS[name].bytes_le + struct.pack("<QQ", len(name), len(value)) + name.encode("utf-16-le") + value
 
-        events = [(0, IPL, self.version), (2, IPL, b"cards"), *(variable(CONFIG, *item) for item in self.variables.items()),
-                  (7, IPL, self.more_keys), (7, SEPARATOR, bytes(4)), variable(AUTHORITY, "db", entry_for(release)),
+        first, later = dict(self.variables), []
+        if self.hides_secure_boot:
+            first["SecureBoot"] = b""
+        if self.driver:
+            later.append(variable(AUTHORITY, "db", self.driver))
+        if self.db_before_setup:
+            first["db"] = self.db_before_setup
+            later.append(variable(CONFIG, "db", self.variables["db"]))
+        events = [(0, IPL, self.version), (2, IPL, b"cards"), *(variable(CONFIG, *item) for item in first.items()),
+                  (7, IPL, self.more_keys), (7, SEPARATOR, bytes(4)), *later, variable(AUTHORITY, "db", entry_for(release)),
                   (4, APPLICATION, self.loader), (4, APPLICATION, f"image {release}".encode()), (11, IPL, f"section {release}".encode())]
         return [(pcr, kind, data, data) for pcr, kind, data in events if data]
 
@@ -191,6 +202,33 @@ def test_the_service_ends_a_used_wait_and_warns_of_changed_keys(m: Machine) -> N
     assert "would need the recovery key" in (m.os / "boot-warning").read_text() and not m.opens()
 
 
+def change_firmware(m: Machine, **changes: Any) -> None:
+    m.update("expect", "--new-firmware")
+    assert m.opens(**changes), m.console
+    m.sync()
+
+
+def test_the_certificate_of_a_cards_driver_has_to_stay(m: Machine) -> None:
+    change_firmware(m, variables={**BEFORE, "db": AFTER["db"]}, driver=SECOND)
+    store(m.top, {"first.esl": BEFORE["db"], "second.esl": AFTER["db"][len(BEFORE["db"]):]})
+    assert "a card's driver" in m.refusal("expect", "--replace", "--db", "first.esl")
+    assert "a card's driver" in m.refusal("expect", "--dbx", "second.esl")
+    m.update("expect", "--dbx", OVMF / "dbx1.auth")
+    assert m.opens(variables={**m.firmware.variables, "dbx": DBX_ONCE}), m.console
+
+
+def test_a_boot_that_goes_on_from_the_setup_does_not_come_again(m: Machine) -> None:
+    change_firmware(m, variables={**BEFORE, "db": AFTER["db"]}, db_before_setup=BEFORE["db"])
+    assert "would need the recovery key" in m.warning()
+    m.update("expect")
+    assert m.warning() == "" and m.opens(db_before_setup=b""), m.console
+
+
+def test_a_variable_that_was_measured_as_empty_has_not_changed(m: Machine) -> None:
+    change_firmware(m, hides_secure_boot=True)
+    assert m.warning() == ""
+
+
 def test_bad_updates_are_refused(m: Machine) -> None:
     signed = (OVMF / "db.auth").read_bytes()
     for content in b"", signed[:-1], signed[:100], signed + b"\n", FIRST[OWNER:], DBX_ONCE[:24] + bytes(4) + DBX_ONCE[28:]:
@@ -260,6 +298,20 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         store(m.top / "lib/stead-fleet", {name: json.dumps(content).encode() for name, content in state.items()})
         m.sync()
 
+    def expire_releases() -> None:
+        """Gives only the disk a policy whose releases have all expired."""
+        policy = json.loads(a.sh("cat policy"))
+        for release in policy["releases"]:
+            release["not_after"] = "2020-01-01T00:00:00Z"
+        store(a.root, {"expired": json.dumps(policy).encode()})
+        a.sh("stead trust sign expired --key key")
+        copy, roster = m.top / "etc-stead/trust/policy.json", m.top / "lib/stead-fleet/roster.json"
+        old, new = copy.read_bytes(), (a.root / "expired").read_bytes()
+        assert hashlib.sha256(old).hexdigest() in roster.read_text()
+        roster.write_text(roster.read_text().replace(hashlib.sha256(old).hexdigest(), hashlib.sha256(new).hexdigest()))
+        copy.write_bytes(new)
+        m.sync()
+
     with machines_with_tpms("a", certified=False) as (a,):
         a.tpm.path.chmod(0o666)
         a.sh("""mount -t tmpfs none /sys/kernel; mkdir -p /sys/kernel/security/tpm0 /run/stead-os; ln -s /efivars /run/stead-os/
@@ -285,6 +337,9 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         apply()
         write_variables(db=AFTER["db"])
         a.until(PERMIT)
+        expire_releases()
+        assert m.warning() == ""
+        apply()
         m.update("install", m.release("1s"))
         assert m.warning() == "" and m.opens("1", "b") and m.opens("1s", "a"), m.console
         boot_server("1s")
@@ -308,3 +363,10 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         changes = len(json.loads(a.sh("cat policy"))["pcr7_changes"])
         a.sh("stead trust learn policy --release new-firmware")
         assert json.loads(a.sh("cat policy"))["pcr7_changes"][changes]["to"] == a.tpm.pcr(7).hex()
+
+        # Damaging the record does not bring the announcement back.
+        assert m.opens("1s", "a", more_keys=b"DMA")
+        (m.top / "lib/stead-update/sealing.json").write_text("{")
+        m.sync()
+        m.sync()
+        assert m.warning() == "" and not m.opens("1s", "a", more_keys=b"other")

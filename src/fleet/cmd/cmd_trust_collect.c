@@ -4,6 +4,7 @@
 #include "fleet/status/report.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/policy_file.h"
+#include "fleet/trust/trust.h"
 #include "fleet/update/admission.h"
 
 /* The limit on the machine names printed for one group. It is the machines of small groups that
@@ -105,12 +106,21 @@ static int announce_firmware(struct fleet *f, struct tpm_policy *p, const struct
     struct tpm_policy_firmware *all =
         arena_alloc(&f->a, (p->n_new_firmware + f->roster.n) * sizeof *all);
     struct json *names = json_arr(&f->a);
+    struct settings next = f->roster.settings;
     size_t n = 0;
 
     assert(all);
+    next.trust.lists_release_keys = p->n_release_keys > 0;
+    const bool reaches_workers = trust_is_for_workers(&next);
     for (char **name = o->new_firmware; *name; name++) {
-        if (!roster_find_name(&f->roster, *name))
+        const struct machine *m = roster_find_name(&f->roster, *name);
+        if (!m)
             return err_say(e, ERR_USAGE, "the fleet has no machine '%s'", *name);
+        if (m->role == ROLE_WORKER && !reaches_workers)
+            return err_say(e, ERR_CONFIG,
+                           "the workers of this fleet do not get its policy: type 'stead update "
+                           "expect --new-firmware' on %s",
+                           *name);
         if (!text_array_has(names, *name))
             all[n++] = (struct tpm_policy_firmware){*name, next_boot_firmware_end_s(o->within_ns)};
         json_add(names, json_cstr(&f->a, *name));

@@ -109,8 +109,13 @@ int next_boot_secure_boot(struct fleet *f, const uint8_t present[SHA256_BYTES],
 
     for (enum secure_boot_variable v = 0; r == 0 && v < EFI_VARIABLES; v++) {
         struct slice value;
-        if (ret->variables[v].found)
-            r = read_variable(f, v, &value, e) ?: secure_boot_set(&f->a, ret, v, value, e);
+        if (!ret->variables[v].found)
+            continue;
+        r = read_variable(f, v, &value, e);
+        /* SecureBoot cannot change while the system runs, and some firmware measures it as empty.
+         */
+        if (r == 0 && v != EFI_SECURE_BOOT)
+            r = secure_boot_set(&f->a, ret, v, value, e);
     }
     if (r != 0)
         return err_wrap(e, ERR_NOT_FOUND, "the next PCR 7 cannot be predicted");

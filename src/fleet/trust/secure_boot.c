@@ -90,11 +90,34 @@ static void match_event(const struct tpm_event *event, size_t index,
         *ret = (struct secure_boot_event){true, index, slice_skip(event->data, n)};
 }
 
-static void replay(struct secure_boot *boot)
+static bool has_signature(struct slice lists, struct slice type, struct slice wanted);
+
+static void note_authority(struct secure_boot *boot, const struct tpm_event *event, size_t index)
 {
-    memset(boot->pcr, 0, sizeof boot->pcr);
-    for (size_t i = 0; i < boot->n_events; i++)
-        tpm_pcr_extend(boot->pcr, boot->digests[i]);
+    struct secure_boot_event found = {0};
+
+    match_event(event, index, EFI_DB, &found);
+    if (!found.found)
+        return;
+    /* The drivers of cards are verified before the boot program, so the last event counts. */
+    if (has_signature(boot->variables[EFI_DB].value, SLICE_EMPTY, boot->authority.value))
+        boot->drivers[boot->n_drivers++] = boot->authority.value;
+    boot->authority = found;
+}
+
+static void note_variable(struct secure_boot *boot, const struct tpm_event *event, size_t index,
+                          enum secure_boot_variable variable)
+{
+    struct secure_boot_event *known = &boot->variables[variable], found = {0};
+
+    match_event(event, index, variable, &found);
+    if (found.found && !known->found)
+        *known = found;
+    if (!found.found || slice_eq(found.value, known->value))
+        return;
+    boot->is_rewrite[index] = true;
+    known->value = found.value;
+    memcpy(boot->digests[known->index], boot->digests[index], SHA256_BYTES);
 }
 
 static bool extends_pcr(const struct tpm_event *event)
@@ -114,15 +137,14 @@ int secure_boot_read(const struct tpm_eventlog *log, const uint8_t pcr[SHA256_BY
                            SECURE_BOOT_EVENTS_MAX);
         const size_t index = ret->n_events++;
         memcpy(ret->digests[index], event->digests[TPM_BANK_SHA256].p, SHA256_BYTES);
-        /* The drivers of cards are verified before the boot program, so the last event counts. */
+        tpm_pcr_extend(ret->pcr, ret->digests[index]);
         if (event->type == EV_EFI_VARIABLE_AUTHORITY)
-            match_event(event, index, EFI_DB, &ret->authority);
+            note_authority(ret, event, index);
         if (event->type != EV_EFI_VARIABLE_DRIVER_CONFIG)
             continue;
         for (enum secure_boot_variable v = 0; v < EFI_VARIABLES; v++)
-            match_event(event, index, v, &ret->variables[v]);
+            note_variable(ret, event, index, v);
     }
-    replay(ret);
     if (!ret->n_events || !is_same(ret->pcr, pcr))
         return err_say(e, ERR_NOT_FOUND, "the event log does not give the TPM's PCR 7");
     return 0;
@@ -269,6 +291,10 @@ static bool vouches_for(struct slice signature, struct slice certificate)
     cleanup_x509 X509 *issuer = x509_read_der(der), *subject = x509_read_der(certificate);
     if (!issuer || !subject)
         return false;
+    /* The firmware's OpenSSL accepts a self-signed certificate only if db has that very one, and
+     * not an earlier one for the same key. */
+    if (X509_self_signed(subject, 1) == 1)
+        return false;
     const bool has_name =
         X509_NAME_cmp(X509_get_subject_name(issuer), X509_get_issuer_name(subject)) == 0;
     const bool has_issued = has_name && X509_verify(subject, X509_get0_pubkey(issuer)) == 1;
@@ -296,7 +322,10 @@ static void set_event(struct arena *a, struct secure_boot *boot, struct secure_b
     assert(event->found && event->index < boot->n_events);
     event->value = value;
     hash_event(a, variable, value, boot->digests[event->index]);
-    replay(boot);
+    memset(boot->pcr, 0, sizeof boot->pcr);
+    for (size_t i = 0; i < boot->n_events; i++)
+        if (!boot->is_rewrite[i])
+            tpm_pcr_extend(boot->pcr, boot->digests[i]);
 }
 
 int secure_boot_set(struct arena *a, struct secure_boot *boot, enum secure_boot_variable variable,
@@ -306,6 +335,23 @@ int secure_boot_set(struct arena *a, struct secure_boot *boot, enum secure_boot_
         return err_say(e, ERR_CONFIG, "the firmware has not measured %s as the standard says",
                        variables[variable].name);
     set_event(a, boot, &boot->variables[variable], variable, value);
+    return 0;
+}
+
+/* A driver that the firmware refuses has no event, and its card may be the one with the disk. */
+static int verify_drivers(const struct secure_boot *boot, struct err *e)
+{
+    const struct slice db = boot->variables[EFI_DB].value, dbx = boot->variables[EFI_DBX].value;
+
+    for (size_t i = 0; i < boot->n_drivers; i++) {
+        const struct slice entry = boot->drivers[i];
+        if (!has_signature(db, SLICE_EMPTY, entry))
+            return err_say(e, ERR_CONFIG,
+                           "the firmware's db lacks the entry that has verified a card's driver");
+        if (find_authority(dbx, slice_skip(entry, GUID_BYTES)).n)
+            return err_say(e, ERR_CONFIG,
+                           "the firmware's dbx revokes the certificate of a card's driver");
+    }
     return 0;
 }
 
@@ -328,7 +374,7 @@ int secure_boot_verify(struct arena *a, struct secure_boot *boot, struct slice c
     if (find_authority(dbx, certificate).n)
         return err_say(e, ERR_CONFIG, "the firmware's dbx revokes the certificate of the release");
     set_event(a, boot, &boot->authority, EFI_DB, authority);
-    return 0;
+    return verify_drivers(boot, e);
 }
 
 bool secure_boot_authority_digest(struct arena *a, struct slice lists, struct slice certificate,

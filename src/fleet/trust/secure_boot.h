@@ -38,6 +38,12 @@ struct secure_boot {
     struct secure_boot_event variables[EFI_VARIABLES];
     /* The entry of db with which the firmware has verified the program that it has booted. */
     struct secure_boot_event authority;
+    /* The entries of db with which it has verified the drivers of cards before that. */
+    struct slice drivers[SECURE_BOOT_EVENTS_MAX];
+    size_t n_drivers;
+    /* The firmware measures a variable again if its setup writes it. The next boot lacks these
+     * events, and has the new value in the variable's first event. */
+    bool is_rewrite[SECURE_BOOT_EVENTS_MAX];
 };
 
 /* Returns 0, or ERR_NOT_FOUND unless the log gives that value of PCR 7. */
@@ -57,7 +63,8 @@ struct slice secure_boot_append(struct arena *a, struct slice variable, struct s
 int secure_boot_set(struct arena *a, struct secure_boot *boot, enum secure_boot_variable variable,
                     struct slice value, struct err *e);
 /* Has the firmware verify a program that was signed under that certificate in DER, or if that is
- * empty the same program again. Returns ERR_CONFIG if db lacks the certificate or dbx has it. */
+ * empty the same program again. Returns ERR_CONFIG if db lacks the certificate or dbx has it, and
+ * likewise for a card's driver. */
 int secure_boot_verify(struct arena *a, struct secure_boot *boot, struct slice certificate,
                        struct err *e);
 /* Gives the digest of the event with which a db that has these lists verifies such a program.

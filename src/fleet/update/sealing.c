@@ -9,6 +9,8 @@
 #define RECORD_NAME "sealing.json"
 /* The record has this in place of the sealed boots while the key is being sealed. */
 #define UNFINISHED "unfinished"
+/* A damaged record has this in place of the policy's last announcement of new firmware. */
+#define ANNOUNCEMENT_LOST (-1)
 
 struct record {
     const char *sealed; /* The boots that the key is sealed for, or "" if none is known. */
@@ -55,7 +57,9 @@ static int read_record(struct fleet *f, const struct updater_paths *paths, struc
     const char *text;
     const int r = fleet_read_file(f, record_path(f, paths), &text, e);
 
-    *ret = (struct record){r == -ENOENT ? "" : UNFINISHED};
+    *ret = (struct record){""};
+    if (r != -ENOENT)
+        *ret = (struct record){UNFINISHED, .announced_s = ANNOUNCEMENT_LOST};
     if (r < 0)
         return r == -ENOENT || r == ERR_MALFORMED ? 0 : r;
     if (json_parse_object(&f->a, slice_str(text), &obj, NULL) < 0)
@@ -144,8 +148,9 @@ static int read_policy(struct sealing *s, struct err *e)
     for (size_t i = 0; i < s->policy.n_new_firmware; i++)
         if (strcmp(s->policy.new_firmware[i].machine, f->self.name) == 0)
             announced_s = s->policy.new_firmware[i].not_after_s;
-    /* Each announcement counts once, so that it serves one boot even if the clock is set back. */
-    if (announced_s != s->record.announced_s)
+    /* Each announcement counts once, so that it serves one boot even if the clock is set back.
+     * Whoever has the disk can damage the record, so a lost announcement counts as used. */
+    if (announced_s != s->record.announced_s && s->record.announced_s != ANNOUNCEMENT_LOST)
         await_firmware(s, announced_s);
     s->record.announced_s = announced_s;
     return 0;
@@ -181,6 +186,19 @@ struct targets {
     size_t n;
 };
 
+/* The variables may have been written already. So the running release keeps its planned boots when
+ * it expires, as it keeps its present one. */
+static bool is_admitted(const struct sealing *s, const struct tpm_policy *policy,
+                        const uint8_t *keys, const uint8_t *release)
+{
+    const int64_t now_s = fleet_now_s();
+    const bool is_running = is_same(release, s->boot.value[PCR_KERNEL_IMAGE]);
+    const bool has_expired =
+        is_running && !admission_has_boot(policy, s->boot.value[PCR_SECURE_BOOT], release, now_s);
+
+    return admission_has_boot(policy, keys, release, has_expired ? 0 : now_s);
+}
+
 /* Adds the values to which the changes lead. With a policy, only its boots count. If there are too
  * many, the nearest ones are taken. */
 static void add_planned(const struct sealing *s, const struct tpm_policy *changes,
@@ -193,8 +211,7 @@ static void add_planned(const struct sealing *s, const struct tpm_policy *change
         struct disk_target target = {PCR_SECURE_BOOT};
         memcpy(target.value, values[i], SHA256_BYTES);
         for (size_t k = 0; k < installed->n_releases; k++)
-            if (!policy ||
-                admission_has_boot(policy, values[i], installed->releases[k], fleet_now_s()))
+            if (!policy || is_admitted(s, policy, values[i], installed->releases[k]))
                 add_release(&target, installed->releases[k]);
         if (target.n_releases)
             t->all[t->n++] = target;
