@@ -27,6 +27,8 @@ from harness.wait import until
 pytestmark = test_disk.pytestmark
 
 OVMF = Path(__file__).parent / "ovmf"
+GUIDE = (Path(__file__).parents[2] / "docs/guides/firmware.md").read_text()
+COLLECT = next(line for line in GUIDE.splitlines() if "stead trust collect" in line).replace("policy.json", "policy")
 GLOBAL, IMAGE = uuid.UUID("8be4df61-93ca-11d2-aa0d-00e098032b8c"), uuid.UUID("d719b2cb-3d3a-4596-a3bc-dad00e67656f")
 VENDORS = {"SecureBoot": GLOBAL, "PK": GLOBAL, "KEK": GLOBAL, "db": IMAGE, "dbx": IMAGE}
 CONFIG, AUTHORITY, SEPARATOR, APPLICATION, IPL = 0x80000001, 0x800000e0, 4, 0x80000003, 0xd
@@ -329,8 +331,9 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         a.sh("cat >/run/stead-os/boot-warning", stdin=m.warning())
         a.until("{ stead status || true; } | grep 'would need the recovery key'")
         assert "the policy plans this" in m.refusal("expect")
-        assert "Entries added to policy: 3" in a.sh("stead trust collect policy --db ovmf/db.auth --dbx ovmf/dbx1.auth")
-        assert "unchanged" in a.sh("stead trust collect policy --db ovmf/db.auth --dbx ovmf/dbx1.auth")
+        a.sh("cp ovmf/db.auth db.auth; cp ovmf/dbx1.auth dbx.auth")
+        assert "Entries added to policy: 3" in a.sh(COLLECT)
+        assert "unchanged" in a.sh(COLLECT)
         assert "give --db" in refusal(a, "stead trust admit policy 1s --from 1")
         assert "lacks the certificate" in refusal(a, "stead trust admit policy 1s --from 1 --db ovmf/dbx1.auth")
         a.sh("stead trust admit policy 1s --from 1 --db ovmf/db.auth")

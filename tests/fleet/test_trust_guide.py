@@ -13,7 +13,7 @@ from harness.fleet import Fleet, machines_with_tpms, refusal, wait_ready
 pytestmark = pytest.mark.slow
 
 GUIDE, REFERENCE = ((ROOT / f"docs/{part}/trust.md").read_text() for part in ("guides", "reference"))
-KEY, LEARN, SIGN, _, _, TOKEN = re.findall(r"```sh\n(.*?)```", GUIDE, re.S)
+KEY, LEARN, SIGN, _, _, _, TOKEN = re.findall(r"```sh\n(.*?)```", GUIDE, re.S)
 APPLY = SIGN + re.search(r"`(stead trust apply policy.json --key policy.pub)`", GUIDE)[1]
 SEAL = re.search(r"```sh\n(cat >>/etc/stead/vault.hcl.*?)```", REFERENCE, re.S)[1]
 ADMIT = f"cd /root; stead trust learn policy.json; {APPLY}"
