@@ -266,6 +266,14 @@ def test_the_wait_for_new_firmware_ends(m: Machine, ending: str) -> None:
     assert not m.opens(version=b"2", more_keys=b"DMA") and m.opens(version=b"1", more_keys=b"")
 
 
+def test_a_full_disk_does_not_prolong_the_wait_for_new_firmware(m: Machine) -> None:
+    read_only = ("sh", "-c", 'mount --bind -o ro /var/lib/stead-update /var/lib/stead-update && exec "$@"', "-")
+    m.update("expect", "--db", OVMF / "db.auth")
+    m.update("expect", "--new-firmware", "--within", "3s")
+    until(lambda: "Read-only" in m.run("keep", prefix=read_only).stdout)
+    assert not m.opens(version=b"2", more_keys=b"DMA") and m.opens(version=b"1", more_keys=b"")
+
+
 def test_a_sealing_that_is_cut_short_locks_nobody_out_and_is_revoked(m: Machine) -> None:
     m.update("expect", "--dbx", OVMF / "dbx1.auth")
     m.write(dbx=DBX_ONCE)

@@ -124,7 +124,7 @@ int encryption_open(int fd, const struct encryption_key *key, struct encryption 
     if (!is_encrypted && key)
         return err_say(e, ERR_FORMAT,
                        "this is no encrypted backup, so anybody may have made it; if you trust it, "
-                       "give no key");
+                       "give no key, or a --key-file with the word none");
     if (!is_encrypted)
         return lseek(fd, 0, SEEK_SET) < 0 ? err_set(e, -errno, "seek") : 0;
     if (stored.version != VERSION)

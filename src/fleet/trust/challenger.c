@@ -339,7 +339,9 @@ int challenger_step(struct fleet *f, bool sealed, struct err *e)
             first = err_say(e, r, "machine %s: %s", m->name, why.msg);
     }
     forget_one_removed(&p);
-    return first ?: time_floor_step(f, p.now_ms, FLOOR_PERIODS * p.times.period_ms, e);
+    const int raised =
+        time_floor_step(f, p.now_ms, FLOOR_PERIODS * p.times.period_ms, first ? NULL : e);
+    return first ?: raised;
 }
 
 int challenger_check_fleet(struct fleet *f, struct err *e)

@@ -261,8 +261,12 @@ static int seal(struct sealing *s, struct err *e)
     choose_targets(s, &t);
     s->record.sealed = UNFINISHED;
     int r = write_record(s, e);
-    /* A full disk must not prevent a sealing that only revokes. */
-    if (t.n == 1)
+    const bool ends_wait = !s->record.until_s && disk_has_key(s->u->f, PCR_BOOT_PROGRAMS,
+                                                              s->boot.value[PCR_BOOT_PROGRAMS],
+                                                              s->boot.value[PCR_KERNEL_IMAGE]);
+    /* A full disk must not prevent a sealing that only revokes, or that ends a wait for firmware.
+     */
+    if (t.n == 1 || ends_wait)
         r = 0;
     /* The keys of an interrupted sealing outlast one increment of the TPM's counter. */
     if (r == 0 && was_interrupted)
