@@ -120,8 +120,9 @@ static int change(struct fleet *f, struct err *e)
     r = r ?: updater_request_key_change(&u, e);
     if (r == 0)
         (void)fputs("This is the new key. Store it away from this machine, not on its disk.\n"
-"The old key works until the next boot, which rewrites the data partition\n"
-"and can take hours. locksmithd reboots the machine in its turn, or you can.\n", stderr);
+                    "The old key works until the next boot, which rewrites the data partition\n"
+                    "and can take hours. locksmithd reboots the machine in its turn, or you can.\n",
+                    stderr);
     return r;
 }
 

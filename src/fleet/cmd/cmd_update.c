@@ -4,7 +4,8 @@
 #include "fleet/trust/policy_file.h"
 #include "fleet/update/sealing.h"
 
-#define SUBCOMMANDS "build|sign|verify|disk|install|keep|expect|start|stop|status|daemon|token|unlock"
+#define SUBCOMMANDS                                                                                \
+    "build|sign|verify|disk|install|keep|expect|start|stop|status|daemon|token|unlock"
 
 static int run_unknown(struct fleet *f, const void *options, char **args, struct err *e)
 {

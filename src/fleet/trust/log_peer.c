@@ -108,9 +108,9 @@ static int fetch_part(const struct fetch *x, const char *name, struct buf *out, 
     cleanup_fleet struct fleet f;
     struct json *response = NULL;
 
+    fleet_init(&f);
     if (is_time_up(x))
         return err_say(e, ERR_DEADLINE, "its copy is still being fetched from %s", x->from->name);
-    fleet_init(&f);
     struct json *body = text_object(&f.a, "machine", x->log->id, "file", name, NULL);
     json_set_cstr(body, "from", json_i64(&f.a, (int64_t)out->n));
     const int r = api_call_large(&f, x->from, LOG_PEER_ROUTE, body, API_TIMEOUT_MS, &response, e);
