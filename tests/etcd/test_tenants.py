@@ -146,8 +146,9 @@ def test_an_owner_who_floods_a_shared_prefix_leaves_room_for_the_others(etcd):
     for size in 100_000, 5000, 0:
         assert "of 1800000 bytes (for heavy writers)" in refusal(repeat(v.Put), key=b"in/v", value=bytes(size))
     w.Put(key=b"in/w")
+    # The store's size is an estimate between two checkpoints, and may fall. So each size gets enough puts to fill the whole store.
     for size in 100_000, 500:
-        assert "kept for keys without a quota" in refusal(repeat(root.Put), key=b"large/a", value=bytes(size))
+        assert "kept for keys without a quota" in refusal(repeat(root.Put, 16_000_000 // size), key=b"large/a", value=bytes(size))
     w.Put(key=b"in/w", value=VALUE)
     root.Compact(revision=2, physical=True)
     v.Put(key=b"in/v")
