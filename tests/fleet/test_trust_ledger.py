@@ -237,6 +237,7 @@ def test_the_history_is_restored_from_a_backup(site: Site) -> None:
 
 def test_etcd_gets_back_the_entries_that_it_has_lost_but_replaces_none(site: Site) -> None:
     c, listing = site.c, "stead etcdctl get --prefix /stead/trust/ledger/ --print-value-only"
+    audit(c, "--since=2021-01-01T00:00:00Z")  # A server's own key gets into the ledger only in the run after its first copy.
     before = c.sh(listing)
     c.sh("flock /run/stead-fleet/ledger.lock sh -c 'for p in ledger policies; do stead etcdctl del --prefix /stead/trust/$p/; done'")
     assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == [] and c.sh(listing) == before
