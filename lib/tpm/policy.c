@@ -240,13 +240,6 @@ int tpm_signer_of_key(EVP_PKEY *private_key, struct tpm_signer *ret, struct err 
     return check_key(private_key, e);
 }
 
-int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e)
-{
-    struct tpm_signer signer;
-
-    return tpm_signer_of_key(private_key, &signer, e) ?: tpm_policy_sign_with(a, p, &signer, e);
-}
-
 int tpm_policy_sign_with(struct arena *a, struct tpm_policy *p, const struct tpm_signer *signer,
                          struct err *e)
 {

@@ -143,10 +143,6 @@ int tpm_policy_read(struct arena *a, struct slice text, EVP_PKEY *key, struct tp
 /* Reads a policy without verifying its signatures, for editing it. */
 int tpm_policy_read_unverified(struct arena *a, struct slice text, struct tpm_policy *ret,
                                struct err *e);
-/* Signs each release that is not private, and then the whole. Returns 0, ERR_MALFORMED for an unfit
- * key, or ERR_LIMIT.
- */
-int tpm_policy_sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *private_key, struct err *e);
 
 /* A private key of P-256 or RSA 2048, wherever it is kept. */
 struct tpm_signer {
@@ -156,7 +152,7 @@ struct tpm_signer {
 };
 /* The signer borrows the key. Returns 0, or ERR_MALFORMED for an unfit key. */
 int tpm_signer_of_key(EVP_PKEY *private_key, struct tpm_signer *ret, struct err *e);
-/* Like tpm_policy_sign, but also returns the signer's failure. */
+/* Signs each release that is not private, and then the whole. Returns 0, ERR_LIMIT, or the signer's failure. */
 int tpm_policy_sign_with(struct arena *a, struct tpm_policy *p, const struct tpm_signer *signer,
                          struct err *e);
 

@@ -11,6 +11,13 @@
 #include "crypto/x509/issue.h"
 #include "crypto/x509/read.h"
 
+static int sign(struct arena *a, struct tpm_policy *p, EVP_PKEY *key, struct err *e)
+{
+    struct tpm_signer signer;
+
+    return tpm_signer_of_key(key, &signer, e) ?: tpm_policy_sign_with(a, p, &signer, e);
+}
+
 static struct tpm_measurement event = {4, {0xee}, "kernel"};
 static struct tpm_policy_machine machines[] = {{{0xaa}, false, "one"}, {{0xbb}, true, "two"}};
 static struct tpm_release releases[] = {
@@ -54,7 +61,7 @@ static void only_the_layout_may_change_after_signing(void **state)
     struct slice text;
     struct err e = {0};
 
-    assert_int_equal(tpm_policy_sign(&arena, &policy, key, &e), 0);
+    assert_int_equal(sign(&arena, &policy, key, &e), 0);
     assert_int_equal(tpm_policy_write(&arena, &policy, &text, &e), 0);
     assert_int_equal(tpm_policy_read(&arena, text, other, &again, &e), ERR_NOT_TRUSTED);
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -108,7 +115,7 @@ static void a_private_entry_holds_for_one_tpm_and_unseals_nothing(void **state)
     struct slice text;
     struct err e = {0};
 
-    assert_int_equal(tpm_policy_sign(&arena, &p, key, &e), 0);
+    assert_int_equal(sign(&arena, &p, key, &e), 0);
     assert_int_equal(tpm_policy_write(&arena, &p, &text, &e), 0);
     assert_int_equal(tpm_policy_read(&arena, text, key, &again, &e), 0);
     assert_int_equal(again.n_releases, p.n_releases);
@@ -141,7 +148,7 @@ static void a_key_needs_the_usual_exponent(void **state)
     assert_true(EVP_PKEY_keygen_init(ctx) == 1 && EVP_PKEY_CTX_set_params(ctx, params) == 1 &&
                 EVP_PKEY_generate(ctx, &key) == 1 && EVP_PKEY_get_bits(key) == 2048);
     EVP_PKEY_CTX_free(ctx);
-    assert_int_equal(tpm_policy_sign(&arena, &policy, key, &e), ERR_MALFORMED);
+    assert_int_equal(sign(&arena, &policy, key, &e), ERR_MALFORMED);
     assert_int_equal(tpm_policy_read_key(pkey_pem(&arena, key, PKEY_SPKI), &public, &e),
                      ERR_MALFORMED);
     assert_non_null(strstr(e.msg, "65537"));
@@ -258,7 +265,7 @@ static bool sign_write_and_read(struct arena *a, const void *private_key)
     struct slice text;
 
     key = EVP_PKEY_dup((EVP_PKEY *)(uintptr_t)private_key);
-    if (tpm_policy_sign(a, &p, key, NULL) < 0 || tpm_policy_write(a, &p, &text, NULL) < 0 ||
+    if (sign(a, &p, key, NULL) < 0 || tpm_policy_write(a, &p, &text, NULL) < 0 ||
         tpm_policy_read(a, text, key, &p, NULL) < 0)
         return false;
     assert_true(p.machines[0].has_volume && p.machines[0].volume[0] == 7);
@@ -293,7 +300,7 @@ static void a_policy_that_etcd_could_not_hold_is_neither_signed_nor_written(void
     struct tpm_policy p = {.ek_cas = &(struct slice){large, sizeof large}, .n_ek_cas = 1};
     struct slice text;
 
-    assert_int_equal(tpm_policy_sign(&arena, &p, key, NULL), ERR_LIMIT);
+    assert_int_equal(sign(&arena, &p, key, NULL), ERR_LIMIT);
     assert_int_equal(tpm_policy_write(&arena, &p, &text, NULL), ERR_LIMIT);
     /* A policy of this size stays within the limit only without its indentation. */
     p.ek_cas[0].n = (TPM_POLICY_MAX - 120) / 4 * 3;

@@ -90,10 +90,12 @@ static void use_policy(struct fixture *f, uint32_t mask)
     cleanup_pkey EVP_PKEY *key = pkey_generate(PKEY_EC, 256);
     struct tpm_release release = {"first", .pcrs = chip.pcrs};
     struct tpm_policy policy = {1, .releases = &release, .n_releases = 1};
+    struct tpm_signer signer;
     struct slice text;
 
     release.pcrs.mask = mask;
-    assert_int_equal(tpm_policy_sign(&f->arena, &policy, key, &f->e), 0);
+    assert_int_equal(tpm_signer_of_key(key, &signer, &f->e), 0);
+    assert_int_equal(tpm_policy_sign_with(&f->arena, &policy, &signer, &f->e), 0);
     assert_int_equal(tpm_policy_write(&f->arena, &policy, &text, &f->e), 0);
     assert_int_equal(file_write(AT_FDCWD, "policy", text, 0600), 0);
     assert_int_equal(file_write(AT_FDCWD, "authority", pkey_pem(&f->arena, key, PKEY_SPKI), 0600),
