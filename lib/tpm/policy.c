@@ -121,6 +121,7 @@ static void write_firmware(struct json_writer *w, const struct tpm_policy *p)
         json_write_object(w);
         json_write_str(member(w, "machine"), slice_str(p->new_firmware[i].machine));
         json_write_str(member(w, "not_after"), slice_of(text, n));
+        json_write_i64(member(w, "counter"), p->new_firmware[i].counter);
         json_write_object_end(w);
     }
     json_write_array_end(w);

@@ -101,6 +101,7 @@ struct tpm_policy_change {
 struct tpm_policy_firmware {
     const char *machine;
     int64_t not_after_s;
+    int64_t counter; /* The wait begins only while the TPM's counter of sealings has this value. */
 };
 
 /* Says that the company knows of a problem that `stead trust audit` reports. */
@@ -152,7 +153,8 @@ struct tpm_signer {
 };
 /* The signer borrows the key. Returns 0, or ERR_MALFORMED for an unfit key. */
 int tpm_signer_of_key(EVP_PKEY *private_key, struct tpm_signer *ret, struct err *e);
-/* Signs each release that is not private, and then the whole. Returns 0, ERR_LIMIT, or the signer's failure. */
+/* Signs each release that is not private, and then the whole. Returns 0, ERR_LIMIT, or the signer's
+ * failure. */
 int tpm_policy_sign_with(struct arena *a, struct tpm_policy *p, const struct tpm_signer *signer,
                          struct err *e);
 

@@ -292,13 +292,17 @@ static void read_change(struct reader *r, const struct json *obj, void *ret)
 
 static void read_firmware(struct reader *r, const struct json *obj, void *ret)
 {
-    static const struct field fields[] = {{"machine", JSON_STR}, {"not_after", JSON_STR}, {NULL}};
+    static const struct field fields[] = {
+        {"machine", JSON_STR}, {"not_after", JSON_STR}, {"counter", JSON_NUM}, {NULL}};
     struct tpm_policy_firmware *firmware = ret;
 
     if (!has_fields(r, obj, fields))
         return;
     firmware->machine = read_text(r, json_get(obj, "machine"));
     read_time(r, json_get(obj, "not_after"), &firmware->not_after_s);
+    firmware->counter = json_get_i64(obj, "counter", 0);
+    if (firmware->counter < 1)
+        expected(r, json_get(obj, "counter"), "a whole number from 1");
 }
 
 static void read_acknowledgement(struct reader *r, const struct json *obj, void *ret)

@@ -214,7 +214,10 @@ static void each_field_is_checked_and_says_what_is_expected(void **state)
         {"\"pcr7_changes\":[{\"from\":\"" HEX63 "a\"}]", "'to' is missing"},
         {"\"pcr7_changes\":[{\"from\":\"" HEX63 "a\",\"to\":\"a\"}]", "64 hexadecimal"},
         {"\"new_firmware\":[{\"machine\":\"a\"}]", "'not_after' is missing"},
-        {"\"new_firmware\":[{\"machine\":\"a\",\"not_after\":\"soon\"}]", "a time"},
+        {"\"new_firmware\":[{\"machine\":\"a\",\"not_after\":\"soon\",\"counter\":1}]", "a time"},
+        {"\"new_firmware\":[{\"machine\":\"a\",\"not_after\":\"2030-01-31T00:00:00Z\",\"counter\":"
+         "0}]",
+         "a whole number from 1"},
         {"\"serial\":", "line 1"},
     };
     static const uint8_t large[TPM_POLICY_MAX + 1];

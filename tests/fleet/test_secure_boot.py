@@ -204,6 +204,10 @@ def test_the_service_ends_a_used_wait_and_warns_of_changed_keys(m: Machine) -> N
     assert "would need the recovery key" in (m.os / "boot-warning").read_text() and not m.opens()
 
 
+def counter_of(tpm: Swtpm) -> int:
+    return int.from_bytes(tpm.tool("nvread", "0x0164736b", "--size=8"), "big")
+
+
 def change_firmware(m: Machine, **changes: Any) -> None:
     m.update("expect", "--new-firmware")
     assert m.opens(**changes), m.console
@@ -266,6 +270,31 @@ def test_the_wait_for_new_firmware_ends(m: Machine, ending: str) -> None:
     assert not m.opens(version=b"2", more_keys=b"DMA") and m.opens(version=b"1", more_keys=b"")
 
 
+def test_a_wait_goes_on_through_other_sealings(m: Machine) -> None:
+    m.update("expect", "--new-firmware")
+    m.update("expect", "--dbx", OVMF / "dbx1.auth")
+    m.sync()
+    assert "any firmware" in m.warning() and m.opens(version=b"2", more_keys=b"DMA")
+
+
+def test_an_earlier_record_revives_neither_a_wait_nor_an_ended_release(m: Machine) -> None:
+    record = m.top / "lib/stead-update/sealing.json"
+    m.update("install", m.release("2"))
+    m.update("expect", "--new-firmware")
+    earlier = record.read_bytes()
+    assert m.opens("2", "a")
+    m.sync()
+    m.update("expect", "--new-firmware")
+    waiting = record.read_bytes()
+    m.update("expect", "--cancel")
+    for copy in earlier, waiting:
+        record.write_bytes(copy)
+        m.sync()
+        m.update("expect")
+        assert m.warning() == "" and not m.opens("2", "a", more_keys=b"DMA")
+        assert not m.opens("1", "b", more_keys=b"") and m.opens("2", "a")
+
+
 def test_a_full_disk_does_not_prolong_the_wait_for_new_firmware(m: Machine) -> None:
     read_only = ("sh", "-c", 'mount --bind -o ro /var/lib/stead-update /var/lib/stead-update && exec "$@"', "-")
     m.update("expect", "--db", OVMF / "db.auth")
@@ -307,6 +336,15 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         state = {name: json.loads(a.sh(f"cat /var/lib/stead-fleet/{name}")) for name in ("machine.json", "roster.json")}
         store(m.top / "lib/stead-fleet", {name: json.dumps(content).encode() for name, content in state.items()})
         m.sync()
+
+    def announce(**changes: Any) -> None:
+        """The server names its own TPM's counter, which is then replaced by that of the disk's TPM."""
+        a.sh("stead trust collect policy --new-firmware a --within 1h")
+        policy = json.loads(a.sh("cat policy"))
+        assert policy["new_firmware"][0]["counter"] == counter_of(a.tpm)
+        policy["new_firmware"][0].update(counter=counter_of(m.tpm), **changes)
+        a.sh("cat >policy", stdin=json.dumps(policy))
+        apply()
 
     def expire_releases() -> None:
         """Gives only the disk a policy whose releases have all expired."""
@@ -359,8 +397,13 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         assert not m.opens("1", "b") and m.opens("1s", "a")
 
         assert "no machine 'z'" in a.sh("stead trust collect policy --new-firmware a,z 2>&1", status=2)
-        a.sh("stead trust collect policy --new-firmware a --within 1h")
-        apply()
+        counter = counter_of(m.tpm)
+        announce(not_after="2020-01-01T00:00:00Z")
+        assert m.warning() == "" and counter_of(m.tpm) == counter + 1, "an announcement whose time is over was not used up"
+        record = m.top / "lib/stead-update/sealing.json"
+        unannounced = record.read_bytes()
+        announce()
+        waiting = record.read_bytes()
         assert "any firmware" in m.warning() and m.opens("1s", "a", version=b"2", more_keys=b"DMA")
         m.sync()
         boot_server("1s")
@@ -370,14 +413,17 @@ def test_one_policy_plans_new_keys_and_announces_firmware(m: Machine) -> None:
         m.sync()
         assert m.warning() == "" and not m.opens("1s", "a", more_keys=b"other")
 
-        store(a.root / "var/lib/stead-update", {"sealing.json": (m.top / "lib/stead-update/sealing.json").read_bytes()})
+        store(a.root / "var/lib/stead-update", {"sealing.json": record.read_bytes()})
         changes = len(json.loads(a.sh("cat policy"))["pcr7_changes"])
         a.sh("stead trust learn policy --release new-firmware")
         assert json.loads(a.sh("cat policy"))["pcr7_changes"][changes]["to"] == a.tpm.pcr(7).hex()
 
-        # Damaging the record does not bring the announcement back.
-        assert m.opens("1s", "a", more_keys=b"DMA")
-        (m.top / "lib/stead-update/sealing.json").write_text("{")
-        m.sync()
-        m.sync()
-        assert m.warning() == "" and not m.opens("1s", "a", more_keys=b"other")
+        # The announcement's time is not over, as with a clock that is set back. No state of the volume brings it back.
+        for copy in unannounced, waiting, b"{", None:
+            assert m.opens("1s", "a", more_keys=b"DMA")
+            record.unlink()
+            if copy:
+                record.write_bytes(copy)
+            m.sync()
+            m.sync()
+            assert m.warning() == "" and not m.opens("1s", "a", more_keys=b"other")

@@ -34,6 +34,7 @@
 #include "fleet/trust/log_copier.h"
 #include "fleet/trust/log_peer.h"
 #include "fleet/trust/log_source.h"
+#include "fleet/disk/disk.h"
 #include "fleet/trust/next_boot.h"
 #include "fleet/trust/prover.h"
 #include "fleet/trust/recovery_key.h"
@@ -433,6 +434,17 @@ static int boot_events(struct fleet *f, const struct request *rq, struct json **
     return next_boot_events(f, ret, e);
 }
 
+static int sealing_counter(struct fleet *f, const struct request *rq, struct json **ret,
+                           struct err *e)
+{
+    int64_t counter;
+    const int r = disk_read_counter(&counter, e);
+
+    *ret = json_obj(&f->a);
+    json_set_cstr(*ret, "counter", json_i64(&f->a, counter));
+    return r;
+}
+
 static int check_next_boot(struct fleet *f, const struct request *rq, struct json **ret,
                            struct err *e)
 {
@@ -492,6 +504,7 @@ static const struct route routes[] = {
     {"/v1/moved", move_serve_notice, CALLER_SERVER, QUEUE_OPERATOR},
     {NEXT_BOOT_ROUTE, next_boot, CALLER_SERVER, QUEUE_TPM},
     {NEXT_BOOT_EVENTS_ROUTE, boot_events, CALLER_SERVER, QUEUE_LOGS},
+    {NEXT_BOOT_COUNTER_ROUTE, sealing_counter, CALLER_SERVER, QUEUE_TPM},
     {NEXT_BOOT_CHECK_ROUTE, check_next_boot, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {"/v1/update", update, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true},
     {RECOVERY_KEY_ROUTE, recovery_key, CALLER_MACHINE, QUEUE_MEMBERS, .servers_only = true,

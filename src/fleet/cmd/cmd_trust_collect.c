@@ -1,4 +1,5 @@
 #include "base/clock.h"
+#include "fleet/client/api.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
 #include "fleet/status/report.h"
@@ -121,8 +122,13 @@ static int announce_firmware(struct fleet *f, struct tpm_policy *p, const struct
                            "the workers of this fleet do not get its policy: type 'stead update "
                            "expect --new-firmware' on %s",
                            *name);
+        struct json *response = NULL;
+        const int r = api_call(f, m, NEXT_BOOT_COUNTER_ROUTE, NULL, API_TIMEOUT_MS, &response, e);
+        if (r < 0)
+            return err_wrap(e, r, "new firmware cannot be announced for %s", *name);
         if (!text_array_has(names, *name))
-            all[n++] = (struct tpm_policy_firmware){*name, next_boot_firmware_end_s(o->within_ns)};
+            all[n++] = (struct tpm_policy_firmware){*name, next_boot_firmware_end_s(o->within_ns),
+                                                    json_get_i64(response, "counter", 0)};
         json_add(names, json_cstr(&f->a, *name));
     }
     for (size_t i = 0; i < p->n_new_firmware; i++) {

@@ -137,6 +137,8 @@ int disk_check_boot(struct err *e);
  * becomes useless. */
 int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct disk_secret *secret,
               struct err *e);
+/* Reads the TPM's counter, which is above 0. Each sealing increments it once. */
+int disk_read_counter(int64_t *ret, struct err *e);
 /* Whether the data partition seems to have a sealed key for that boot. Only the TPM knows for sure.
  */
 bool disk_has_key(struct fleet *f, unsigned pcr, const uint8_t value[SHA256_BYTES],

@@ -188,6 +188,17 @@ int disk_seal(struct fleet *f, struct tpm *tpm, const char *path, const struct d
     return r ?: seal_targets(f, tpm, path, secret, &present, 1, e);
 }
 
+int disk_read_counter(int64_t *ret, struct err *e)
+{
+    cleanup_tpm struct tpm *tpm = NULL;
+    uint64_t value = 0;
+    const int r = tpm_open(prover_device(), TPM_TIMEOUT_MS, &tpm, e)
+                      ?: tpm_counter_read(tpm, COUNTER_INDEX, &value, e);
+
+    *ret = (int64_t)value;
+    return r;
+}
+
 static int read_block(struct fleet *f, const char *path, size_t index, struct json **ret,
                       struct err *e)
 {

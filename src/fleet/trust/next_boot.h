@@ -16,6 +16,8 @@
 #define NEXT_BOOT_CHECK_ROUTE "/v1/next-boot/check"
 /* On this route, a server gets a machine's "events" of PCR 7. */
 #define NEXT_BOOT_EVENTS_ROUTE "/v1/next-boot/events"
+/* On this route, a server gets the "counter" that an announcement of new firmware has to name. */
+#define NEXT_BOOT_COUNTER_ROUTE "/v1/next-boot/counter"
 
 #define NEXT_BOOT_KEYS_ADVICE                                                                      \
     "type 'stead trust collect' on a server, with the same updates as --kek, --db or --dbx, and "  \

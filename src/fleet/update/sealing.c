@@ -9,11 +9,10 @@
 #define RECORD_NAME "sealing.json"
 /* The record has this in place of the sealed boots while the key is being sealed. */
 #define UNFINISHED "unfinished"
-/* A damaged record has this in place of the policy's last announcement of new firmware. */
-#define ANNOUNCEMENT_LOST (-1)
 
 struct record {
     const char *sealed; /* The boots that the key is sealed for, or "" if none is known. */
+    int64_t counter;    /* The TPM's counter once these boots are sealed. */
     int64_t n_planned;  /* How many of those boots have a planned PCR 7. */
     struct disk_target installed; /* The present PCR 7 and the releases at the last sealing. */
     struct tpm_policy own;        /* It has only the changes that root has planned. */
@@ -26,6 +25,8 @@ struct sealing {
     const struct updater *u;
     struct arena *a;
     struct tpm_pcrs boot;
+    int64_t counter; /* The TPM's counter, which each sealing increments. */
+    bool must_seal;  /* A sealing is due even if the boots stay the same. */
     struct record record;
     struct tpm_policy policy; /* It is empty if this machine has none, or cannot read it. */
     struct err policy_failure;
@@ -57,14 +58,13 @@ static int read_record(struct fleet *f, const struct updater_paths *paths, struc
     const char *text;
     const int r = fleet_read_file(f, record_path(f, paths), &text, e);
 
-    *ret = (struct record){""};
-    if (r != -ENOENT)
-        *ret = (struct record){UNFINISHED, .announced_s = ANNOUNCEMENT_LOST};
+    *ret = (struct record){r == -ENOENT ? "" : UNFINISHED};
     if (r < 0)
         return r == -ENOENT || r == ERR_MALFORMED ? 0 : r;
     if (json_parse_object(&f->a, slice_str(text), &obj, NULL) < 0)
         return 0;
     ret->sealed = text_member(&f->a, obj, "sealed");
+    ret->counter = json_get_i64(obj, "counter", 0);
     ret->n_planned = json_get_i64(obj, "planned", 0);
     ret->announced_s = json_get_i64(obj, "announced_s", 0);
     ret->until_s = json_get_i64(obj, "until_s", 0);
@@ -99,6 +99,7 @@ static int write_record(const struct sealing *s, struct err *e)
                                       hex_of(a, r->own.pcr7_changes[i].to), NULL));
     json_set_cstr(obj, "releases", releases);
     json_set_cstr(obj, "changes", changes);
+    json_set_cstr(obj, "counter", json_i64(a, r->counter));
     json_set_cstr(obj, "planned", json_i64(a, r->n_planned));
     json_set_cstr(obj, "announced_s", json_i64(a, r->announced_s));
     json_set_cstr(obj, "until_s", json_i64(a, r->until_s));
@@ -131,10 +132,24 @@ static void await_firmware(struct sealing *s, int64_t until_s)
     memcpy(s->record.old_keys, s->boot.value[PCR_SECURE_BOOT], SHA256_BYTES);
 }
 
+/* An announcement begins a wait only at the value of the TPM's counter that it names. The sealing
+ * that follows uses it up, even if its time is over. */
+static void follow_announcement(struct sealing *s, const struct tpm_policy_firmware *announced)
+{
+    const bool is_new = announced->not_after_s != s->record.announced_s;
+    const bool is_unused = announced->counter == s->counter;
+    const bool is_dropped = announced->not_after_s == 0;
+
+    if (is_new && (is_unused || is_dropped))
+        await_firmware(s, announced->not_after_s);
+    s->must_seal |= is_unused;
+    s->record.announced_s = announced->not_after_s;
+}
+
 static int read_policy(struct sealing *s, struct err *e)
 {
     struct fleet *f = s->u->f;
-    int64_t announced_s = 0;
+    struct tpm_policy_firmware announced = {0};
     int r = fleet_load(f, e);
 
     if (r < 0)
@@ -147,19 +162,15 @@ static int read_policy(struct sealing *s, struct err *e)
         return r;
     for (size_t i = 0; i < s->policy.n_new_firmware; i++)
         if (strcmp(s->policy.new_firmware[i].machine, f->self.name) == 0)
-            announced_s = s->policy.new_firmware[i].not_after_s;
-    /* Each announcement counts once, so that it serves one boot even if the clock is set back.
-     * Whoever has the disk can damage the record, so a lost announcement counts as used. */
-    if (announced_s != s->record.announced_s && s->record.announced_s != ANNOUNCEMENT_LOST)
-        await_firmware(s, announced_s);
-    s->record.announced_s = announced_s;
+            announced = s->policy.new_firmware[i];
+    follow_announcement(s, &announced);
     return 0;
 }
 
 static int load(const struct updater *u, struct sealing *ret, struct err *e)
 {
     *ret = (struct sealing){u, &u->f->a};
-    const int r = disk_load_pcrs(&ret->boot, e) ?: read_record(u->f, u->paths, &ret->record, e);
+    const int r = disk_load_pcrs(&ret->boot, e) ?: disk_read_counter(&ret->counter, e) ?: read_record(u->f, u->paths, &ret->record, e);
     const struct disk_target *installed = &ret->record.installed;
     bool lists_running = false;
 
@@ -167,8 +178,14 @@ static int load(const struct updater *u, struct sealing *ret, struct err *e)
         return err_wrap(e, r, "the data partition's key cannot be sealed");
     for (size_t i = 0; i < installed->n_releases; i++)
         lists_running |= is_same(installed->releases[i], ret->boot.value[PCR_KERNEL_IMAGE]);
-    if (!lists_running)
+    /* A record from before the last sealing may be part of an earlier copy of the volume. Its wait
+     * for firmware and its other release may have been revoked since. */
+    const bool is_outdated = *ret->record.sealed && ret->record.counter < ret->counter;
+    if (is_outdated)
+        ret->record.until_s = 0;
+    if (is_outdated || !lists_running)
         set_installed(ret, NULL);
+    ret->must_seal = is_outdated;
     if (read_policy(ret, &ret->policy_failure) == 0)
         ret->policy_failure = (struct err){0};
     return 0;
@@ -260,6 +277,7 @@ static int seal(struct sealing *s, struct err *e)
 
     choose_targets(s, &t);
     s->record.sealed = UNFINISHED;
+    s->record.counter = s->counter + (was_interrupted ? 2 : 1);
     int r = write_record(s, e);
     const bool ends_wait = !s->record.until_s && disk_has_key(s->u->f, PCR_BOOT_PROGRAMS,
                                                               s->boot.value[PCR_BOOT_PROGRAMS],
@@ -276,16 +294,6 @@ static int seal(struct sealing *s, struct err *e)
     return r ?: write_record(s, e);
 }
 
-/* Whether the disk has a sealed key for each planned boot. An earlier release of stead, which knows
- * no plans, may have sealed the key since the record was written. */
-static bool has_planned_keys(const struct sealing *s, const struct targets *t)
-{
-    for (const struct disk_target *target = t->all + 1; target < t->all + t->n; target++)
-        if (!disk_has_key(s->u->f, target->pcr, target->value, target->releases[0]))
-            return false;
-    return true;
-}
-
 int sealing_sync(const struct updater *u, struct err *e)
 {
     struct sealing s;
@@ -300,13 +308,13 @@ int sealing_sync(const struct updater *u, struct err *e)
     const struct record before = s.record;
     choose_targets(&s, &t);
     /* Without a record, the key is sealed only for the present PCR 7. */
-    if (!*before.sealed && t.n == 1)
+    if (!*before.sealed && t.n == 1 && !s.must_seal)
         return 0;
     const bool must_revoke = before.until_s != s.record.until_s ||
                              !is_same(before.installed.value, s.record.installed.value);
     if (s.policy_failure.code && !must_revoke)
         return err_say(e, ERR_UNAVAILABLE, "%s", s.policy_failure.msg);
-    if (strcmp(before.sealed, describe(s.a, &t)) != 0 || !has_planned_keys(&s, &t))
+    if (s.must_seal || strcmp(before.sealed, describe(s.a, &t)) != 0)
         return seal(&s, e);
     return write_record(&s, e);
 }

@@ -7,7 +7,8 @@
  * working. The fleet's signed policy plans changes, and outside a trusted fleet root does too.
  *
  * Anybody may have written the sealed keys and the slots' manifests. What is to be sealed therefore
- * comes from the policy and from a record on the encrypted volume.
+ * comes from the policy and from a record on the encrypted volume. Anybody may also have put back
+ * earlier copies of these two, so a wait for firmware is tied to the TPM's counter.
  *
  * Functions that take an updater need its lock if they seal, and a machine with an encrypted
  * volume. They return 0, a negated errno, ERR_CONFIG, or an error of disk.h.
