@@ -14,14 +14,14 @@ from harness.life.site import PRELOAD, Host
 from harness.year import events, history
 from harness.year.judge import CHOSEN, HARDWARE, KEYS, UNDOING, Broken, last_words, say
 from harness.year.mainboard import Mainboard, System
-from harness.year.world import APPLICATION, BUILD, FETCH, SERVERS, START, WORKERS, World, at_once
+from harness.year.world import APPLICATION, BUILD, FETCH, POD_PREFIX, SERVERS, START, WORKERS, World, at_once
 
 INIT = "--trusted --allow-unencrypted --policy /root/policy.json --policy-key /root/policy.pub --services skydns,vulcand,locksmith"
 NEW_KEY = "cd; openssl genpkey -algorithm EC -pkeyopt group:P-256 -out policy.key; openssl pkey -in policy.key -pubout -out policy.pub"
 SIGN = "stead trust sign policy.json --key policy.key"
 OPERATORS_FILES = ("policy.json", "policy.key", "policy.pub", "backup.key")
-# With an argument, the image only notes its start.
-SERVE = '/busybox hostname >>/live/starts; [ -z "$1" ] || exit 0\n' + APPLICATION["root/image/serve"]
+# With an argument, the image only notes its start. The pods use their machines' network, so the lookup has to give a machine's address.
+SERVE = '/busybox hostname >>/live/starts; [ -z "$1" ] || exit 0\n' + APPLICATION["root/image/serve"].replace(POD_PREFIX, "10.0.0.")
 SHORT_POD = "stead rkt run --net=none --volume=live,kind=host,source=/opt/live --mount=volume=live,target=/live example.com/shop -- once"
 # The units of rkt get the same clock as those of stead.
 CLOCK = rf"""mkdir /etc/systemd/system/rkt-.service.d

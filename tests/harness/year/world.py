@@ -28,11 +28,12 @@ stead vctl frontend upsert -id shop -b shop -route 'Host("{SITE_NAME}")' \
 cd; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout shop.key -out shop.pem -days 9000 -subj /CN={SITE_NAME}
 stead vctl host upsert -name {SITE_NAME} -cert shop.pem -privateKey shop.key
 stead vctl listener upsert -id shop -proto https -addr 0.0.0.0:443"""
+POD_PREFIX = "10.2."
 # The page has the worker's name, the password from the pod's start, the password as it was last read, and a lookup's result.
 APPLICATION = {
     "root/image/serve": f"""/busybox mkdir /www
 while :; do
-    /busybox timeout 3 /busybox nslookup -type=a {SERVICE_NAME} | /busybox grep -q '^Address: 10[.0-9]*$' && name=found || name=missing
+    /busybox timeout 3 /busybox nslookup -type=a {SERVICE_NAME} | /busybox grep -q '^Address: {POD_PREFIX}[.0-9]*$' && name=found || name=missing
     echo "$WORKER $PASSWORD $(/busybox cat /live/password) $name" >/www/new; /busybox mv /www/new /www/index.html; /busybox sleep 2
 done &
 until [ -e /www/index.html ]; do /busybox sleep 0.1; done
