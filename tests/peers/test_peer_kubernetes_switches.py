@@ -134,10 +134,14 @@ def test_a_stock_image_gets_a_user_of_a_database_in_the_cluster_in_a_variable(si
     create(a, database, thing("v1", "Service", "db", selector=dict(app="db"), ports=[dict(port=5432)]))
     a.until("stead kubectl exec db -- pg_isready -h 127.0.0.1")
     a.sh("stead kubectl exec -i db -- psql -U postgres -v ON_ERROR_STOP=1", stdin=blocks(ROOT / "docs/guides/services.md", "sql")[0])
-    a.until(f"""echo change-me | VAULT_TOKEN={site.fleet.root_token} \
-        stead kubernetes database default/shop postgresql://owner@db.default.svc.cluster.local/shop""")
+    connect = f"""echo change-me | VAULT_TOKEN={site.fleet.root_token} \
+        stead kubernetes database default/shop postgresql://owner@db.default.svc.cluster.local/shop"""
+    a.until(connect)
+    assert site.fleet.vault(a, "read -field=default_ttl database/roles/default.shop") == "24h"
     [example] = [text for text in blocks(ROOT / "docs/guides/kubernetes.md", "yaml") if "DATABASE_URL" in text]
     site.fleet.vault(a, "write database/roles/default.shop default_ttl=20s max_ttl=40s")
+    a.sh(connect)
+    assert site.fleet.vault(a, "read -field=default_ttl database/roles/default.shop") == "20s"
     a.sh("stead kubectl create -f -", stdin="""
 apiVersion: v1
 kind: Pod

@@ -35,6 +35,23 @@ static const char *take_password(struct fleet *f)
     return password;
 }
 
+/* Writes vault's role. One that exists keeps its lifetimes, which the operator may have changed. */
+static int write_role(struct fleet *f, const char *name, const char *sql_role, struct err *e)
+{
+    const char *path = text_fmt(&f->a, "database/roles/%s", name);
+    struct json *users =
+        text_object(&f->a, "db_name", name, "creation_statements",
+                    text_fmt(&f->a, CREATE_USER, sql_role, sql_role), "revocation_statements",
+                    "DROP ROLE IF EXISTS \"{{name}}\";", NULL);
+    const int r = vault_call(f, "GET", path, NULL, NULL, e);
+
+    if (r == ERR_NOT_FOUND)
+        json_set_cstr(users, "default_ttl", json_cstr(&f->a, "24h"));
+    else if (r < 0)
+        return r;
+    return vault_call(f, "POST", path, users, NULL, e);
+}
+
 /* Has vault create one database user as a test. A missing role or right would otherwise show only
  * in a pod's events. */
 static int try_user(struct fleet *f, const char *name, struct err *e)
@@ -76,13 +93,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         a, "plugin_name", "postgresql-database-plugin", "allowed_roles", name, "connection_url",
         text_fmt(a, "postgresql://{{username}}:{{password}}@%s", args[1] + host), "username", user,
         "password", take_password(f), NULL);
-    const struct json *users =
-        text_object(a, "db_name", name, "default_ttl", "24h", "creation_statements",
-                    text_fmt(a, CREATE_USER, role, role), "revocation_statements",
-                    "DROP ROLE IF EXISTS \"{{name}}\";", NULL);
     r = mount_engine(f, e)
             ?: vault_call(f, "POST", text_fmt(a, "database/config/%s", name), connection, NULL, e);
-    r = r ?: vault_call(f, "POST", text_fmt(a, "database/roles/%s", name), users, NULL, e) ?: try_user(f, name, e);
+    r = r ?: write_role(f, name, role, e) ?: try_user(f, name, e);
     if (r == 0)
         printf("Each pod in the namespace %s gets a user of its own from this volume:\n"
                "  csi: {driver: vault.stead, volumeAttributes: {path: database/creds/%s}}\n",
@@ -95,7 +108,7 @@ const struct command command_kubernetes_database = {
     "NAMESPACE/ROLE postgresql://USER@HOST/DATABASE",
     "Has vault give each pod of the namespace a PostgreSQL user in ROLE. It asks for the password "
     "of USER, "
-    "who creates them. Type it on a server, with VAULT_TOKEN set.\n",
+    "who creates them. Type it on a server, after 'stead vault login' or with VAULT_TOKEN set.\n",
     .n_arguments = 2,
     .run = run,
 };
