@@ -15,6 +15,7 @@ from harness.swtpm import Swtpm, maker
 pytestmark = pytest.mark.slow
 
 CLIENT = "/etc/stead/pki/client.pem"
+ROSTER = "/var/lib/stead-fleet/roster.json"
 SIGN = "cd /root; stead trust sign policy --key key"
 APPLY = f"{SIGN}; stead trust apply policy"
 
@@ -208,6 +209,13 @@ def test_a_server_that_no_longer_fits_is_not_renewed_until_a_policy_admits_it(si
     wait_listed(site, "a", "two")
     settings = json.loads(a.sh("stead etcdctl get --print-value-only /stead/fleet/settings"))
     assert settings["trust"]["machines"] == 3
+
+
+def test_a_policy_waits_for_a_worker_to_learn_of_this_server(site):
+    """The worker's roster has another key for the server, as it does just after a restore."""
+    record = json.loads(site.a.sh("stead etcdctl get --print-value-only /stead/fleet/machines/a"))
+    site.w.sh(f"grep -q {record['key']} {ROSTER}; sed -i s/{record['key']}/{record['key'][::-1]}/ {ROSTER}")
+    assert "would take this policy" in site.a.sh(f"{APPLY} --dry-run")
 
 
 def test_a_silent_or_dead_tpm_stops_only_its_machines_renewals(site):

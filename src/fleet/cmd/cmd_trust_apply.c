@@ -1,3 +1,4 @@
+#include "fleet/client/api.h"
 #include "fleet/client/etcd.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
@@ -14,6 +15,8 @@
 
 /* How long transient failures are retried. An election of etcd or vault passes within this time. */
 #define WAIT_S 30
+/* A machine learns of a restored or a new server in its next round, which ends within this time. */
+#define UNKNOWN_WAIT_S 15
 
 struct options {
     char *key;
@@ -97,13 +100,28 @@ static int refresh(struct fleet *f, void *change, struct err *e)
     return registry_refresh(f, NULL, e) ?: check_succession(f, change, e);
 }
 
+static int ask_for_claim(struct fleet *f, const struct machine *m, struct json **ret, struct err *e)
+{
+    const int64_t deadline_s = fleet_uptime_s() + UNKNOWN_WAIT_S;
+
+    for (;;) {
+        const int r = api_call(f, m, "/v1/claim", NULL, CHALLENGE_TTL_S * 1000, ret, e);
+        if (r != ERR_USER_NOT_FOUND)
+            return r;
+        if (fleet_uptime_s() >= deadline_s)
+            return err_say(e, r,
+                           "it does not know this server; after a restore, type 'stead move "
+                           "--server ADDRESS' there");
+        sleep(1);
+    }
+}
+
 /* Prints the machines that the policy would refuse, by what they claim, and returns how many. The
  * others get their TPMs in f->roster, which shows two that have the same one. */
 static size_t foresee_refusals(struct fleet *f, const struct tpm_policy *p)
 {
     size_t n = 0, refused = 0;
-    const struct report *reports =
-        report_gather_path(f, ROLE_WORKER, "/v1/claim", CHALLENGE_TTL_S * 1000, &n);
+    const struct report *reports = report_gather_by(f, ask_for_claim, &n);
 
     assert(n == f->roster.n);
     for (size_t i = 0; i < n; i++) {
