@@ -160,7 +160,7 @@ def test_a_server_leaves_and_is_restored(site):
     replace_tpm(b)
     said = b.sh("""touch /run/stead-os/recovery-key; stead restore --set-data-aside /root/backup
                    cp /etc/rkt/trust-policy/policy.json policy""", stdin="\n".join(site.fleet.keys))
-    assert "stead trust recovery-key" in said and "does not list the TPM" in said
+    assert "stead trust recovery-key" in said and "does not list the TPM" in said and "to your latest policy" in said
     shutil.copy(a.root / "key", b.root)
     b.sh("stead trust learn policy --role server; stead trust sign policy --key key; stead trust apply policy --force")
     cut_power(b)

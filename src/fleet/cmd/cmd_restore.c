@@ -164,6 +164,24 @@ static int prepare_again(struct fleet *f, const struct options *o, const struct 
                    "that again, or undo it with 'stead leave'");
 }
 
+static void advise_on_policy(struct fleet *f)
+{
+    const int64_t serial = f->roster.settings.trust.serial;
+    struct err why = {0};
+
+    if (!serial)
+        return;
+    printf("\nThe fleet has the backup's trust policy, with the serial %" PRId64
+           ". If you have a later one, apply that,\nor the TPMs, releases and keys that you have "
+           "deleted since are accepted again.\n",
+           serial);
+    if (trust_check_self(f, &why) < 0)
+        printf("\nThis server gets no further certificates: %s.\nAdd it with 'stead trust learn "
+               "--role server' to your latest policy, or else to a copy of\n" TPM_POLICY_FILE
+               ", and sign and apply that.\n",
+               why.msg);
+}
+
 static int print_result(struct fleet *f, const struct manifest *m, struct err *e)
 {
     const char *addresses = "";
@@ -183,12 +201,7 @@ static int print_result(struct fleet *f, const struct manifest *m, struct err *e
         puts("\nThe fleet has another certificate authority than the backup. Copy " CA_FILE
              " to each old worker, and give it to the clients outside the fleet.");
     recovery_key_advise(f);
-    struct err why = {0};
-    if (trust_check_self(f, &why) < 0)
-        printf(
-            "\nThis server gets no further certificates: %s.\nAdd it to a copy of " TPM_POLICY_FILE
-            " with 'stead trust learn --role server', and sign and apply that.\n",
-            why.msg);
+    advise_on_policy(f);
     if (m->lacks_revocations)
         puts(
             "\nWARNING: The tokens and other rights that were revoked in vault while etcd was full "

@@ -47,11 +47,15 @@ bool log_extent_raise(struct log_extent *to, const struct log_extent *from)
     return memcmp(&before, to, sizeof before) != 0;
 }
 
-/* Whether the text is a dot, a part in hexadecimal, and then exactly `end`. */
+/* Whether the text begins with a dot and PART_DIGITS hexadecimal digits. */
+static bool is_part(const char *text)
+{
+    return text[0] == '.' && strspn(text + 1, HEX_DIGITS) == PART_DIGITS;
+}
+
 static bool is_last_part(const char *text, const char *end)
 {
-    return text[0] == '.' && strspn(text + 1, HEX_DIGITS) == PART_DIGITS &&
-           strcmp(text + 1 + PART_DIGITS, end) == 0;
+    return is_part(text) && strcmp(text + 1 + PART_DIGITS, end) == 0;
 }
 
 bool ledger_is_id(const char *text)
@@ -65,8 +69,10 @@ bool ledger_is_policy_name(const char *text)
 {
     const size_t n = strspn(text, "0123456789");
 
-    return n >= PART_DIGITS && n <= strlen("9223372036854775807") &&
-           is_last_part(text + n, ".json");
+    if (n < PART_DIGITS || n > strlen("9223372036854775807") || !is_part(text + n))
+        return false;
+    const char *after_key = text + n + 1 + PART_DIGITS;
+    return strcmp(after_key, ".json") == 0 || is_last_part(after_key, ".json");
 }
 
 void ledger_init(struct ledger *l, struct arena *a)

@@ -48,15 +48,28 @@ static int write_policy(struct fleet *f, const char *name, const char *key, cons
                ?: log_write_text(f, policy_path(f, name), slice_str(text), e);
 }
 
-/* Old policies are kept, because they name the releases of old anchors. */
-static int keep_present_policy(struct fleet *f, struct err *e)
+/* A restore takes the serial back, so the ledger may have another policy with the present serial.
+ * The name then gets the beginning of the policy's digest. */
+static const char *name_present_policy(struct fleet *f, const struct ledger *l)
 {
     const struct settings_trust *trust = &f->roster.settings.trust;
-    const char *name =
-        text_fmt(&f->a, "%012" PRId64 ".%.12s.json", trust->serial, text_sha256(&f->a, trust->key));
+    const char *stem =
+        text_fmt(&f->a, "%012" PRId64 ".%.12s", trust->serial, text_sha256(&f->a, trust->key));
+    const char *name = text_fmt(&f->a, "%s.json", stem);
+    const struct json *entry = json_get(l->policies, name);
+
+    if (!entry || slice_eq_str(json_get_str(entry, "sha256"), trust->digest))
+        return name;
+    return text_fmt(&f->a, "%s.%.12s.json", stem, trust->digest);
+}
+
+/* Old policies are kept, because they name the releases of old anchors. */
+static int keep_present_policy(struct fleet *f, const struct ledger *l, struct err *e)
+{
     const char *text = NULL;
 
-    return trust_get_text(f, &text, e) ?: write_policy(f, name, trust->key, text, e);
+    return trust_get_text(f, &text, e)
+               ?: write_policy(f, name_present_policy(f, l), f->roster.settings.trust.key, text, e);
 }
 
 static int record_policy(struct fleet *f, struct ledger *l, const char *name, struct err *e)
@@ -76,7 +89,7 @@ static int record_policy(struct fleet *f, struct ledger *l, const char *name, st
 static int record_policies(struct fleet *f, struct ledger *l, struct err *e)
 {
     struct json *names = NULL;
-    int r = keep_present_policy(f, e) ?: log_list_dir(&f->a, COPIES_DIR "/policies", &names, e);
+    int r = keep_present_policy(f, l, e) ?: log_list_dir(&f->a, COPIES_DIR "/policies", &names, e);
 
     json_each (item, names) {
         const char *name = text_copy(&f->a, item->text);

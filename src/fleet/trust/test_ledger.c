@@ -50,6 +50,7 @@ static void entries_that_cannot_stand_are_refused(void **state)
         "{\"kind\":\"join\",\"machine\":\"w.0123456789ab/..\"}",
         "{\"kind\":\"removal\",\"machine\":\"x.0123456789ab\"}",
         "{\"kind\":\"policy\",\"file\":\"../000000000001.0123456789ab.json\"}",
+        "{\"kind\":\"policy\",\"file\":\"000000000001.0123456789ab.0123456789ab/x.json\"}",
     };
     cleanup_ledger struct ledger l;
 
