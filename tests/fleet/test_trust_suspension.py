@@ -86,7 +86,8 @@ def test_a_changed_worker_that_never_asks_loses_its_secrets_but_not_its_pods(sit
         w.until(f"VAULT_TOKEN={token} stead vault read secret/data/{path} 2>&1 | grep 'permission denied'")
     assert "no chain matching" in refusal(w, f"VAULT_TOKEN={token} stead vault token renew")
     w.until("stead ready 2>&1 | grep 'not attested: suspended'")
-    assert "not attested: suspended" in refusal(w, "stead doctor >&2")
+    assert re.search("not attested: suspended.*\n.*'stead trust check", refusal(w, "stead doctor >&2"))
+    assert re.findall(r"The (\w+ \w+) is not attested now: (\w+)", a.sh("stead trust machines")) == [("worker w", "suspended")]
     assert [metric(site, a, "machines_unattested"), metric(site, a, "machines_suspended"), metric(site, w, "unattested")] == [1, 1, 1]
     assert w.sh(f"{SUBNETS} --cert /etc/stead/pki/flannel.pem --key /etc/stead/pki/flannel.pem") == subnets
     assert a.sh(f"curl -sm 20 {pod}") == "hello"
@@ -100,6 +101,7 @@ def test_a_server_with_a_dead_tpm_is_suspended_and_the_others_work(site: Site) -
     c.tpm.kill()
     wait_status(site, "c: is not attested: .*no quote: .*/etc/stead/tpm")
     wait_locked_out(c)
+    assert re.search("The server c is not attested now: .*no quote", a.sh("stead trust machines"))
     c.until(f"{LOGIN.format('server.c')} 2>&1 | grep 'no chain matching'")
     assert "suspended" in refusal(c, "stead config unset suspend-after")
     c.until(f"curl -sk --cert /etc/stead/pki/machine.pem https://{a.address}:2390/v1/usage -d {{}} | grep 'c is suspended'")

@@ -3,6 +3,7 @@
 #include "cli/text_table.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cmd/command.h"
+#include "fleet/core/verdict.h"
 #include "fleet/trust/policy_file.h"
 #include "fleet/trust/signing_key.h"
 
@@ -104,6 +105,19 @@ static const char *time_cell(struct fleet *f, int64_t time_s)
     return time_s > 0 ? text_copy(&f->a, slice_of(text, rfc3339_write_seconds(time_s, text))) : "-";
 }
 
+/* The table has only accepted quotes, so a refused machine looks like any other there. */
+static void print_failures(struct fleet *f)
+{
+    const struct tally tally = verdict_tally(&f->roster);
+
+    roster_each (m, &f->roster) {
+        const char *problem = verdict_problem(&f->a, &tally, m);
+        if (*problem)
+            printf("The %s %s is not attested now: %s\n", role_names[m->role], m->name,
+                   text_printable(&f->a, problem));
+    }
+}
+
 static void print_machines(struct fleet *f)
 {
     static const char *const heads[] = {"NAME", "ROLE", "TPM", "SINCE", "LAST QUOTE", "RELEASE"};
@@ -127,6 +141,7 @@ static void print_machines(struct fleet *f)
                trust->required ? "required" : "optional");
     else
         puts("\nThe fleet has no policy.");
+    print_failures(f);
 }
 
 static int run_machines(struct fleet *f, const void *options, char **args, struct err *e)
@@ -146,8 +161,9 @@ static int run_machines(struct fleet *f, const void *options, char **args, struc
 const struct command command_trust_machines = {
     "trust machines",
     .help = "Lists the fleet's machines with their TPMs, the times of their first and last "
-            "accepted quotes, and the release of the last. 'stead status' shows those that are "
-            "being refused. Type this on a server.\n",
+            "recorded quotes, and the release of the last. A quote is recorded after a boot, for a "
+            "new policy and for new certificates. Machines that fail the periodic quotes are named "
+            "below the table. Type this on a server.\n",
     COMMAND_OPTIONS(machines_table, struct machines_options),
     .run = run_machines,
 };

@@ -17,6 +17,9 @@ static const struct change {
      "degraded if one cannot be reached."},
     {LEVEL_SUSPENDS_ONE, LEVEL_SUSPENDS,
      "A single machine that fails attestation is suspended also in a fleet of two or three."},
+    {LEVEL_AUDIT_LEDGER, LEVEL_IS_TRUSTED,
+     "Each machine erases the beginning of a large log of rkt once a server has copied it. Backups "
+     "have the copies of the logs, which makes them larger."},
     {LEVEL_BACKUP_KEY, LEVEL_IS_TRUSTED,
      "No backup is copied off site or downloaded until you have set backup-key, as "
      "docs/guides/fleet-backups.md describes."},

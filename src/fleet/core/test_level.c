@@ -17,6 +17,8 @@ static void a_fleet_is_told_only_the_changes_that_concern_it(void **state)
 {
     assert_non_null(strstr(level_changes(&a, 0, LEVEL_HAS_SKYDNS), "TXT record"));
     assert_null(strstr(level_changes(&a, 0, 0), "TXT record"));
+    assert_non_null(strstr(level_changes(&a, 0, LEVEL_IS_TRUSTED), "erases the beginning"));
+    assert_null(strstr(level_changes(&a, 0, 0), "erases the beginning"));
     assert_string_equal(level_changes(&a, LEVEL_NEWEST, ~0u), "");
     assert_string_equal(level_changes(&a, LEVEL_NEWEST + 1, ~0u), "");
 }

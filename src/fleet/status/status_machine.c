@@ -8,6 +8,9 @@
 #include "fleet/core/identity.h"
 #include "fleet/core/window.h"
 
+#define ASK_TRUST_CHECK                                                                            \
+    "'stead trust check POLICY' there compares the machine with the policy. See \"When a machine " \
+    "is refused\" in docs/guides/trust.md."
 /* The limit on the problems shown for one machine. An honest machine has fewer. */
 #define PROBLEMS_PER_MACHINE_MAX 8
 /* An etcd member counts as lagging only beyond this limit. The reports are made at different
@@ -198,7 +201,7 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
     if (c->attestation_refused && !*verdict_problem(j->a, &j->in->tally, r->machine))
         add_problem(j, row, r->machine,
                     text_fmt(j->a, "is not attested: %s", c->attestation_problem ?: ""),
-                    "'stead trust check POLICY' there compares the machine with the policy.");
+                    ASK_TRUST_CHECK);
     /* vault's warning is shown in addition to etcd's alarm, which does not tell that revocations
      * are waiting. */
     if (c->vault.warning)
@@ -270,11 +273,12 @@ static void judge_attestation(struct judge *j, struct json *row, const struct ma
     const char *vote = status_clean(j->a, slice_str(verdict_reason(j->a, tally, m)));
     const bool spared = j->in->self->role == ROLE_SERVER && machine_logins(m) == LOGINS_ACTIVE &&
                         !verdict_within_limits(tally, m);
+    const char *advice = verdict_of(tally, m) == VERDICT_REFUSED ? ASK_TRUST_CHECK : ASK_DOCTOR;
 
+    if (spared)
+        advice = text_fmt(j->a, "Too much of the fleet fails for a suspension. %s", advice);
     if (*problem)
-        add_problem(j, row, m, text_fmt(j->a, "is not attested: %s", problem),
-                    spared ? "Too much of the fleet fails for a suspension. " ASK_DOCTOR
-                           : ASK_DOCTOR);
+        add_problem(j, row, m, text_fmt(j->a, "is not attested: %s", problem), advice);
     else if (verdict_of(tally, m) == VERDICT_OLD)
         judge_add(j, j->notes, m, "is too old for the servers' challenges", "Upgrade it.");
     else if (*vote)

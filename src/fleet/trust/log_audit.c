@@ -148,6 +148,19 @@ static int list_ids(struct fleet *f, struct log_audit *audit, struct err *e)
     return r;
 }
 
+static int explain_missing_copies(const char *dir, struct err *e)
+{
+    if (strcmp(dir, COPIES_DIR) == 0)
+        return err_say(
+            e, ERR_NOT_FOUND,
+            "this machine has no copies of the logs: type this on a server of a trusted "
+            "fleet, with --refresh if it has just joined, or name a directory of copies");
+    return err_say(e, ERR_NOT_FOUND,
+                   "%s has no members.json; the servers of a fleet from 'stead init --trusted' "
+                   "keep their copies in " COPIES_DIR,
+                   dir);
+}
+
 int log_audit_open(struct fleet *f, struct log_audit *audit, struct err *e)
 {
     struct arena *a = &f->a;
@@ -159,10 +172,7 @@ int log_audit_open(struct fleet *f, struct log_audit *audit, struct err *e)
     int r = log_read_object(f, text_fmt(a, "%s/members.json", audit->dir), &audit->members, e);
     r = r ?: read_ledger(f, audit, e);
     if (r == 0 && !audit->members->n && !audit->whole.n)
-        return err_say(e, ERR_NOT_FOUND,
-                       "%s has no members.json; the servers of a fleet from 'stead init --trusted' "
-                       "keep their copies in " COPIES_DIR,
-                       audit->dir);
+        return explain_missing_copies(audit->dir, e);
     r = r ?: list_ids(f, audit, e);
     r = r ?: log_list_dir(a, text_fmt(a, "%s/policies", audit->dir), &policies, e);
     if (r != 0)
