@@ -1,7 +1,9 @@
 """The encrypted data partition, on a loop device with swtpm, cryptsetup and sfdisk. tests/os/test_encryption.py boots it."""
+import contextlib
 import hashlib
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 import uuid
@@ -133,10 +135,10 @@ def signer(tmp_path_factory):
     return Signer(tmp_path_factory.mktemp("key"))
 
 
-@pytest.fixture
-def armed(tmp_path, signer):
-    with Swtpm().start() as tpm:
-        m = Machine(tmp_path, tpm, signer)
+@contextlib.contextmanager
+def armed_machine(top, signer, chip=None):
+    with Swtpm(chip).start() as tpm:
+        m = Machine(top, tpm, signer)
         try:
             m.power_on("0", "a")
             m.plain = (m.os / "data").read_bytes()
@@ -144,7 +146,13 @@ def armed(tmp_path, signer):
             yield m
         finally:
             tool("losetup", "--detach", m.loop)
-            (tmp_path / "disk").unlink()
+            (top / "disk").unlink()
+
+
+@pytest.fixture
+def armed(tmp_path, signer):
+    with armed_machine(tmp_path, signer) as m:
+        yield m
 
 
 @pytest.fixture
@@ -256,6 +264,19 @@ def test_the_recovery_key_survives_a_missing_and_a_new_tpm(m):
     # Stored volumes and policies depend on this derivation.
     digest = HKDF(hashes.SHA256(), 32, b"stead-data", b"pcr").derive(bytes.fromhex(key.replace("-", "")))
     assert volume == hashlib.sha256(bytes(32) + digest).hexdigest()
+
+
+def test_what_release_0_4_has_sealed_still_opens_and_can_be_updated(tmp_path, signer):
+    """The sample has a software TPM, the recovery key, and of the partition the header, the sealed keys and the first block of data."""
+    sample = tmp_path / "sample"
+    sample.mkdir()
+    tool("tar", "-xf", pathlib.Path(__file__).with_name("sealed-disk-v1.tar.xz"), "-C", sample)
+    with armed_machine(tmp_path, signer, sample / "tpm") as m:
+        m.header((sample / "data").read_bytes())
+        assert m.boot("1", "b") == "open" and m.key() == (sample / "recovery-key").read_text(), m.console
+        m.update("keep")
+        m.update("install", m.release("1.1"))
+        assert (m.boot("1.1", "a"), m.boot("1", "b"), m.boot("1.2", "a")) == ("open", "open", "locked")
 
 
 def test_a_recovery_without_secure_boot_seals_nothing(m):

@@ -69,6 +69,10 @@ def reboot(machine: Machine, kernel: bytes = b"kernel 1", clear: bool = False) -
     machine.sh("systemctl start stead-fleet")
 
 
+def test_a_machine_without_copies_says_where_they_are(site: Site) -> None:
+    assert "this machine has no copies of the logs: type this on a server" in site.w.run("stead", "trust", "audit", status=2).stderr
+
+
 def test_each_clearing_of_a_tpm_begins_an_epoch(site: Site) -> None:
     """The boot count falls at the first clearing, and repeats itself at the second."""
     a, w = site.a, site.w
@@ -228,7 +232,7 @@ def test_the_history_is_restored_from_a_backup(site: Site) -> None:
     shutil.copy(b.root / "root/backup", c.root / "root/backup")
     b.poweroff()
     shutil.copytree(site.earlier, c.root / COPIES, dirs_exist_ok=True)  # This is what an earlier membership may have left.
-    c.sh("stead restore /root/backup", stdin="\n".join(site.fleet.keys))
+    assert "If you have a later one, apply that" in c.sh("stead restore /root/backup", stdin="\n".join(site.fleet.keys))
     wait_ready(c)
     found = audit(c, "--since=2021-01-01T00:00:00Z")
     assert found["problems"] == [] and (history(found["w"]), history(found["a"])) == (site.history, site.first_server)
@@ -260,15 +264,15 @@ def test_a_fleet_without_a_ledger_begins_one_with_its_servers_and_former_machine
     shutil.copytree(old, c.root / COPIES, dirs_exist_ok=True)
     c.sh("systemctl start stead-fleet")
     found = audit(c, "--since=2021-01-01T00:00:00Z")
-    assert found["problems"] == [] and found["c"]["member"] and not found["w"]["member"] and starts(found["w"]) == [(1, "one")]
+    assert found["problems"] == [] and found["c"]["member"] and not found["w1"]["member"] and starts(found["w1"]) == [(1, "2027.1")]
 
 
 def unpack_old_copies(directory: Path) -> Path:
-    """The copies of a server and a worker, as the servers kept them before there was a ledger."""
+    """The copies of a server and a worker, as a server with the packages of release 0.4 has written them. They have no ledger."""
     subprocess.run(["tar", "-xzf", Path(__file__).with_name("audit-copies-v1.tar.gz"), "-C", directory], check=True)
     return directory / "logs"
 
 
 def test_copies_without_a_ledger_are_still_audited(tmp_path: Path) -> None:
     done = subprocess.run([program("stead"), "trust", "audit", "--json", "--max-age=876000h", unpack_old_copies(tmp_path)], capture_output=True, check=True)
-    assert [(m["name"], m["member"], starts(m)) for m in json.loads(done.stdout)["machines"]] == [("a", True, []), ("w", True, [(1, "one")])]
+    assert [(m["name"], m["member"], starts(m)) for m in json.loads(done.stdout)["machines"]] == [("s1", True, []), ("w1", True, [(1, "2027.1")])]

@@ -4,6 +4,7 @@ import contextlib
 import hashlib
 import json
 import os
+import pathlib
 import signal
 import socket
 import socketserver
@@ -354,6 +355,15 @@ def test_an_announced_update_needs_no_people(equip, new_vault, tmp_path, kind):
     stays_sealed(reboot(v, "3"), "where the nearest release")
     company.announce("3")
     assert opens(v).stop() == 0 and v.tpm.loaded() == [] and v.log.count(WRITTEN) == 1
+
+
+def test_what_release_0_4_has_sealed_still_opens(new_vault, tmp_path):
+    """The sample has a software TPM, a signed policy with its key, and the storage and key file of that release's vault."""
+    subprocess.run(["tar", "-xf", pathlib.Path(__file__).parent / "stores/tpm-seal-1.tar.xz", "-C", tmp_path], check=True)
+    with Swtpm(tmp_path / "tpm").start() as tpm:
+        settings = block(boot(tpm).path, policy=tmp_path / "policy.json", policy_key=tmp_path / "policy-key.pem")
+        v = new_vault(storage=tmp_path / "storage", settings=settings)
+        assert opens(v.start()).stop() == 0 and WRITTEN not in v.log
 
 
 def test_only_what_the_company_has_signed_opens_it(equip, new_vault, tmp_path):
