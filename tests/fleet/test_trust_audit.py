@@ -2,6 +2,7 @@
 import base64
 import hashlib
 import json
+import re
 import shutil
 import subprocess
 import types
@@ -10,6 +11,7 @@ from typing import Any, Iterator
 
 import pytest
 
+from harness.api import ROOT
 from harness.eventlog import boot
 from harness.fleet import Fleet, admit, machines_with_tpms, refusal, signed_policy, wait_ready
 from harness.images import aci
@@ -172,6 +174,15 @@ def test_a_laptop_finds_what_was_done_to_the_copies(site: Site, tmp_path: Path, 
     done = subprocess.run([program("stead"), "trust", "audit", ".", *flag.split()], cwd=copy, capture_output=True, text=True, check=False)
     end = done.stdout.rpartition("\n\n")[2] + done.stderr
     assert done.returncode == status and message in end, end
+
+
+def test_the_guides_command_packs_copies_that_nothing_writes_to(site: Site, tmp_path: Path) -> None:
+    (lock, pack), = re.findall(r"`(flock \S+) (tar .*?)`", (ROOT / "docs/guides/trust.md").read_text())
+    audit(site.b)
+    site.b.sh(f"cd /root; {lock} {pack}")
+    subprocess.run(["tar", "-xzf", site.b.root / "root/logs.tar.gz"], cwd=tmp_path, check=True)
+    subprocess.run([program("stead"), "trust", "audit", "--since=2021-01-01T00:00:00Z", "logs"], cwd=tmp_path, capture_output=True, check=True)
+    assert site.b.sh(f"{lock} sh -c 'timeout -s KILL 3 stead trust audit --refresh >&2; echo $?'") == "137"
 
 
 @pytest.mark.no_sanitizer(reason="its shadow memory exceeds the limit")
