@@ -10,7 +10,7 @@
 #define SOCKET_ENV   "NOTIFY_SOCKET"
 #define STATUS_BYTES 512 /* A status line is cut here, at a few rows of a terminal. */
 
-int notify_send(const char *state)
+static int send_state(const char *state, int flags)
 {
     const char *path = getenv(SOCKET_ENV);
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -26,15 +26,30 @@ int notify_send(const char *state)
     cleanup_close int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return -errno;
-    ssize_t sent =
-        sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT, (struct sockaddr *)&to,
-               (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n));
+    ssize_t sent;
+    do
+        sent = sendto(fd, state, strlen(state), MSG_NOSIGNAL | flags, (struct sockaddr *)&to,
+                      (socklen_t)(offsetof(struct sockaddr_un, sun_path) + n));
+    while (sent < 0 && errno == EINTR);
     return sent < 0 ? -errno : 1;
+}
+
+int notify_send(const char *state)
+{
+    return send_state(state, MSG_DONTWAIT);
+}
+
+/* These are said only once, so they wait for room in the queue of a busy service manager. Without
+ * the first, a unit would stay starting forever. Without the second, systemd would stop the unit
+ * when its former main process ends. */
+static bool must_arrive(const char *state)
+{
+    return strcmp(state, NOTIFY_READY) == 0 || strncmp(state, "MAINPID=", strlen("MAINPID=")) == 0;
 }
 
 void notify_tell(const char *state)
 {
-    int r = notify_send(state);
+    int r = send_state(state, must_arrive(state) ? 0 : MSG_DONTWAIT);
 
     if (r < 0)
         log_warn("notify", "could not tell the service manager", LOG_STR("state", state),

@@ -1,9 +1,11 @@
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 #include <sys/un.h>
 #include <cmocka.h>
 
@@ -17,7 +19,7 @@ static int listen_at(const char *name)
     size_t n = strlen(name);
     int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
-    assert_true(fd >= 0 && n < sizeof(at.sun_path));
+    assert(fd >= 0 && n < sizeof(at.sun_path));
     memcpy(at.sun_path, name, n);
     if (name[0] == '@')
         at.sun_path[0] = '\0';
@@ -72,6 +74,39 @@ static void a_problem_is_one_line_and_is_told_once(void **state)
     }
 }
 
+static int busy_manager;
+
+static void read_one_message(int number)
+{
+    char got[64];
+
+    (void)recv(busy_manager, got, sizeof(got), MSG_DONTWAIT);
+}
+
+static void what_is_said_once_waits_for_a_busy_manager(void **state)
+{
+    static const char *const messages[] = {NOTIFY_READY, "MAINPID=7"};
+    const struct sigaction reading = {.sa_handler = read_one_message};
+    cleanup_free char *name = xasprintf("@test_notify.%d", (int)getpid());
+    cleanup_close int fd = listen_at(name);
+
+    busy_manager = fd;
+    assert_int_equal(sigaction(SIGALRM, &reading, NULL), 0);
+    for (size_t i = 0; i < ARRAY_LEN(messages); i++) {
+        char last[64] = "";
+        while (notify_send("STATUS=filling") == 1)
+            continue;
+        assert_int_equal(notify_send("STATUS=filling"), -EAGAIN);
+        notify_tell("STATUS=dropped");
+        setitimer(ITIMER_REAL, &(struct itimerval){.it_value.tv_usec = 20000}, NULL);
+        notify_tell(messages[i]);
+        setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL);
+        for (ssize_t n; (n = recv(fd, last, sizeof(last) - 1, MSG_DONTWAIT)) >= 0;)
+            last[n] = '\0';
+        assert_string_equal(last, messages[i]);
+    }
+}
+
 static void says_nothing_when_nobody_asked(void **state)
 {
     unsetenv("NOTIFY_SOCKET");
@@ -107,6 +142,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tells_the_socket_it_was_given),
         cmocka_unit_test(a_problem_is_one_line_and_is_told_once),
+        cmocka_unit_test(what_is_said_once_waits_for_a_busy_manager),
         cmocka_unit_test(says_nothing_when_nobody_asked),
         cmocka_unit_test(names_what_is_no_socket),
         cmocka_unit_test(a_child_can_forget),
