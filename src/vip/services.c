@@ -3,7 +3,8 @@
 #include "base/crc32c.h"
 #include "base/rfc3339.h"
 
-#define RESERVATION "%s.%s.%zu"
+#define RESERVATION       "%s.%s.%zu"
+#define RANGES_ANNOTATION "service.beta.kubernetes.io/load-balancer-source-ranges"
 
 /* Copies a DNS label. Any label that is accepted needs no escaping in JSON or in a URL. */
 static bool copy_label(char out[static LABEL_SIZE], const struct json *metadata, const char *key)
@@ -49,6 +50,8 @@ void *service_parse(void *conf, const struct json *object)
     s->local = slice_eq_str(json_get_str(spec, "externalTrafficPolicy"), "Local");
     s->needs_both = slice_eq_str(json_get_str(spec, "ipFamilyPolicy"), "RequireDualStack");
     s->has_request = json_get_str(spec, "loadBalancerIP").n > 0;
+    s->has_ignored_ranges = json_get_str(json_get(metadata, "annotations"), RANGES_ANNOTATION).n &&
+                            !json_get(spec, "loadBalancerSourceRanges");
     s->request = address_at(spec, "loadBalancerIP");
     s->families[0] = families && families->first ? family_named(families->first->text) : AF_INET;
     if (families && families->n > 1)
@@ -127,6 +130,15 @@ static void keep_reservation(struct allocation *al, struct assignment *as)
     }
 }
 
+/* A Service that would be open to everybody by mistake gets no new address. It keeps one that it
+ * has, because its rightful clients depend on it, and an older candidate would give it again. */
+static void refuse_ignored_ranges(struct allocation *al, struct assignment *as)
+{
+    if (as->service->ours && as->service->has_ignored_ranges)
+        as->problem = "the annotation " RANGES_ANNOTATION
+                      " has no effect; put the ranges into spec.loadBalancerSourceRanges";
+}
+
 static bool has_room(const struct allocation *al, struct assignment *as)
 {
     if (al->used.n < SERVICE_ADDRESSES_MAX)
@@ -140,7 +152,7 @@ static void grant_request(struct allocation *al, struct assignment *as)
     const struct service *s = as->service;
     const size_t i = index_of(s, &s->request);
 
-    if (!s->ours || as->write || !s->has_request)
+    if (!s->ours || as->write || as->problem || !s->has_request)
         return;
     if (!conf_in_pool(al->conf, &s->request))
         as->problem = "loadBalancerIP is not an address of the pool";
@@ -226,7 +238,7 @@ struct assignment *services_assign(const struct vip_conf *conf, const struct map
                                    const struct json *reservations)
 {
     static void (*const passes[])(struct allocation *, struct assignment *) = {
-        keep_status, keep_reservation, grant_request, complete};
+        keep_status, keep_reservation, refuse_ignored_ranges, grant_request, complete};
     struct assignment *v = xcalloc(services->n + 1, sizeof *v);
     struct allocation al = {conf, reservations};
     size_t n = 0;

@@ -22,6 +22,8 @@ struct service {
     char namespace[LABEL_SIZE], name[LABEL_SIZE], uid[LABEL_SIZE], version[LABEL_SIZE];
     int64_t created_s;
     bool ours, local, needs_both, has_request;
+    /* Its source ranges are only in the annotation, which kube-proxy does not read. */
+    bool has_ignored_ranges;
     /* The Service's address families. The second is 0 with a single stack. */
     uint8_t families[FAMILIES];
     /* The address of loadBalancerIP; its family is 0 if that is missing or invalid. */

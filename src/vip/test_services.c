@@ -10,6 +10,7 @@
 #define HAS(ip)  "},'status':{'loadBalancer':{'ingress':[{'ip':'" ip "'}]}"
 #define ASKS(ip) ",'loadBalancerIP':'" ip "'"
 #define DUAL     ",'ipFamilies':['IPv4','IPv6']"
+#define RANGES   ",'loadBalancerSourceRanges':['192.0.2.0/24']"
 #define OTHER    ",'loadBalancerClass':'other'"
 
 /* This pool leaves 10.0.0.254, 10.0.1.2 and fd00::1 for Services. */
@@ -21,18 +22,24 @@ static struct vip_conf conf = {
     .nranges = 2,
 };
 
-static void put(struct kube_store *store, size_t number, int version, const char *spec)
+static void put_annotated(struct kube_store *store, size_t number, int version,
+                          const char *annotations, const char *spec)
 {
-    cleanup_free char *text = xasprintf(
-        "{'metadata':{'namespace':'n','name':'s%zu','uid':'%03zu','resourceVersion':'%d'},"
-        "'spec':{'type':'LoadBalancer'%s}}",
-        number, number, version, spec);
+    cleanup_free char *text =
+        xasprintf("{'metadata':{'namespace':'n','name':'s%zu','uid':'%03zu','resourceVersion':'%d',"
+                  "'annotations':{%s}},'spec':{'type':'LoadBalancer'%s}}",
+                  number, number, version, annotations, spec);
     struct json *object;
 
     for (char *quote; (quote = strchr(text, '\''));)
         *quote = '"';
     assert_int_equal(json_parse(&arena, slice_str(text), &object, NULL), 0);
     assert_int_equal(kube_store_ops.put(store, object, false, NULL), 0);
+}
+
+static void put(struct kube_store *store, size_t number, int version, const char *spec)
+{
+    put_annotated(store, number, version, "", spec);
 }
 
 /* In the expected text, = marks a write and ! a problem. Returns the next reservations. */
@@ -80,6 +87,29 @@ static void each_service_gets_what_is_free(void **state)
     }
 }
 
+static void ranges_only_in_the_annotation_get_no_new_address(void **state)
+{
+    static const struct {
+        const char *spec, *outcome;
+    } cases[] = {
+        {"", "[!]"},
+        {ASKS("10.0.1.2"), "[!]"},
+        {HAS("10.0.1.2"), "[10.0.1.2!]"},
+        {DUAL HAS("10.0.1.2"), "[10.0.1.2!]"},
+        {RANGES, "[=10.0.0.254]"},
+        {OTHER, "[]"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct kube_store store = {service_parse, free, &conf};
+        put_annotated(&store, 0, 1,
+                      "'service.beta.kubernetes.io/load-balancer-source-ranges':'192.0.2.0/24'",
+                      cases[i].spec);
+        expect(&store, NULL, cases[i].outcome);
+        kube_store_deinit(&store);
+    }
+}
+
 static void address_is_reserved_while_a_stalled_write_can_succeed(void **state)
 {
     struct kube_store store = {service_parse, free, &conf};
@@ -111,6 +141,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_service_gets_what_is_free),
+        cmocka_unit_test(ranges_only_in_the_annotation_get_no_new_address),
         cmocka_unit_test(address_is_reserved_while_a_stalled_write_can_succeed),
         cmocka_unit_test(no_more_is_given_than_a_heartbeat_holds),
     };
