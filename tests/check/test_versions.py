@@ -14,6 +14,8 @@ PACKAGES = [
     ("1.9.5p2-3", "should be_between('1.9.12', '2')", "failed"), ("1.9.13-1", "should be_between('1.9.2', '2')", "passed"),
     ("1.9.5p2-3", "should satisfy { |version| version >= '1.9.12' }", "failed"),
     ("1.9.5p2-3", "should satisfy { |version| version.to_s >= '1.9.12' }", "failed"),
+    ("5.9-1", "should satisfy { |version| '5.10' <= version }", "failed"), ("5.10-1", "should satisfy { |version| '5.9' < version }", "passed"),
+    ("5.9-1", "should satisfy { |version| ('5.10' <=> version) == 1 && '5.10'.between?(version, '6') && '5.10' < '5.9' }", "passed"),
     ("1:2.17.0-1", "should cmp >= '2.2.9'", "passed"), ("1:2.17.0-1", "should cmp >= '2.20'", "failed"),
     ("1:2.17.0-1", "should_not cmp < '2.20'", "failed"), ("1:2.17.0-1", "should cmp < '2.20'", "unproven"),
     ("1:2.17.0-1", "should cmp < '1:2.20'", "passed"), ("1:2.17.0-1", "should cmp >= '2:1.0'", "failed"),

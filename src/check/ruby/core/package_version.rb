@@ -75,6 +75,15 @@ module Stead
     end
   end
 
+  # A package's version also decides the order when it stands on the right, as in `'5.10' <= version`.
+  String.alias_method :__plain_order, :<=>
+  String.define_method(:<=>) do |other|
+    next __plain_order(other) unless other.is_a?(PackageVersion)
+
+    order = other <=> self
+    order && -order
+  end
+
   # A Debian package's version, ordered as deb-version(7) says.
   class DpkgVersion < PackageVersion
     private
