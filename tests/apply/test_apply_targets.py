@@ -174,6 +174,16 @@ class TestWithPuppet:
         assert apply.read("a") == encoded and SECRET not in output and encoded not in output
         assert "not saved" in apply.manifest(text, "--save-catalog out", status=1) and not (apply.dir / "out").exists()
 
+    def test_a_syntax_error_replaces_the_stored_report(self, apply, fresh):
+        apply.env["STEAD_CLIENT_SETTINGS"] = str(apply.write("client.env", f"ETCD_ENDPOINTS={fresh.url}\n"))
+        flags, key = "--certname a --storeconfigs", "/stead/apply-hosts/reports/site/a"
+        apply.manifest("@@notify { 'kept': }", flags, status=0)
+        apply.manifest("file {", f"{flags} --validate", status=1)
+        assert '"error"' not in Ctl(fresh)("get", key)
+        apply.manifest("file {", flags, status=1)
+        assert "Syntax error" in Ctl(fresh)("get", key)
+        assert "kept" in Ctl(fresh)("get", "/stead/apply-hosts/exports/site/a")
+
     def test_nodes_collect_what_others_have_exported(self, apply, hosts, fresh):
         apply.env["STEAD_CLIENT_SETTINGS"] = str(apply.write("client.env", f"ETCD_ENDPOINTS={fresh.url}\n"))
         text = """define member($port) { file { "~/$title": content => "$port" } }

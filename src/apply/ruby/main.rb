@@ -69,6 +69,14 @@ module Stead
         settings = %w[hiera_config config environment].filter_map { |flag| "--#{flag}=#{@options[flag]}" if @options[flag] }
         Compiler.start({ manifest: @options['manifest'], code: @options['execute'], modulepath: @options['modulepath'],
                          settings: settings, storeconfigs: !@store.nil?, nodes: @total })
+      rescue Failure => e
+        store_failure(e.message) if @store && !@options['validate'] && !@options['save-catalog']
+        raise e
+      end
+
+      # A manifest that cannot be loaded fails on every machine. Otherwise `stead status` would go on showing the last run as passed.
+      def store_failure(message)
+        attempt('store the reports') { @store.save(@waiting.map { |machine| add_report(machine, { 'error' => message }) }) }
       end
 
       def next_batch
