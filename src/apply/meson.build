@@ -2,7 +2,7 @@
 apply_ruby = []
 foreach name : ['log', 'target', 'facts', 'facts_network', 'facts_hardware', 'facts_software', 'facts_external', 'node_name',
                 'compiler', 'content', 'source', 'mode', 'diff', 'journal',
-                'resource', 'catalog', 'graph', 'transaction',
+                'links', 'resource', 'catalog', 'graph', 'transaction',
                 'types/simple', 'types/file', 'types/concat', 'types/tidy', 'types/exec', 'types/package', 'types/service', 'types/account',
                 'types/lines', 'types/ini_setting', 'types/cron', 'types/ssh_authorized_key', 'types/postgresql', 'types/apt_key',
                 'types/debconf', 'types/vcsrepo', 'key_file',

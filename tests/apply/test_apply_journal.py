@@ -382,7 +382,10 @@ def test_no_line_goes_through_a_link_of_a_user_into_anothers_file(apply: Apply, 
     (root / link).symlink_to(to)
     os.lchown(root / link, 1000, 1000)
     edits = [resource("Sshkey[git@rsa]", key="AAAA", target=target), resource("File_line[a]", line="a", path=target),
-             resource("Ini_setting[b]", setting="b", value="1", path=target)]
-    assert apply(*edits, flags="-t dir://root", status=4).count(f"the link /{link} ") == 3 and path.read_text() == ""
+             resource("Ini_setting[b]", setting="b", value="1", path=target), resource("Sysctl[net.c]", value=1, target=target),
+             resource("Mount[/d]", ensure="present", device="tmpfs", fstype="tmpfs", target=target),
+             resource("File_line[e]", line="e", path="/etc/roots")]
+    (root / "etc/roots").symlink_to(f"..{target}")
+    assert apply(*edits, flags="-t dir://root", status=4).count(f"{link} belongs to a user") == len(edits) and path.read_text() == ""
     os.chown(path.parent, 1000, 1000)
     apply.converge(*edits, flags="-t dir://root")

@@ -45,6 +45,23 @@ def test_an_extraction_that_has_failed_is_tried_again(apply: Apply, archive: dic
     assert apply.read("opt/app/data") == "data"
 
 
+@needs_root
+@pytest.mark.parametrize("path, extract_path", [("~/a.tgz", "~/ann/link"), ("~/ann/link/new/a.tgz", "~/opt")])
+def test_no_archive_goes_through_a_link_of_a_user_into_anothers_directory(apply: Apply, archive: dict[str, Any], path: str,
+                                                                          extract_path: str) -> None:
+    apply.write("ann/.profile", "")
+    apply.write("closed/opt/kept", "")
+    (apply.dir / "ann/link").symlink_to("../closed/opt")
+    os.lchown(apply.dir / "ann/link", 1000, 1000)
+    wanted = resource(f"Archive[{path}]", **{**archive, "extract_path": extract_path, "creates": f"{extract_path}/app"})
+    assert "ann/link belongs to a user" in apply(wanted, status=4)
+    assert os.listdir(apply.dir / "closed/opt") == ["kept"]
+    subprocess.run(["chown", "1000", apply.dir / "closed/opt"], check=True)
+    (apply.dir / "closed/opt/new").mkdir()
+    os.chown(apply.dir / "closed/opt/new", 1000, 1000)
+    apply.converge(wanted)
+
+
 @pytest.mark.slow
 @needs_puppet
 @needs_root

@@ -104,6 +104,20 @@ def test_an_old_mount_point_that_links_to_the_new_one_unmounts_nothing(apply: Ap
     assert apply.read("top/etc/fstab") == new and "/srv/changed tmpfs" in apply.read("top/kernel")
 
 
+@needs_root
+def test_nothing_is_mounted_through_a_link_of_a_user_onto_anothers_directory(apply: Apply) -> None:
+    apply.write("top/etc/fstab", "")
+    (apply.dir / "link").symlink_to("/srv/new")
+    os.lchown(apply.dir / "link", 1000, 1000)
+    site = apply.write("site.json", catalog(resource("Mount[~/link]", ensure="mounted", device="tmpfs", fstype="tmpfs")))
+    command = [program("stead-apply"), f"--catalog={site}"]
+    assert "link belongs to a user" in in_namespaces(apply.dir / "top", *command, status=4)
+    assert apply.read("top/etc/fstab") == "" and "/srv/new" not in apply.read("top/kernel")
+    os.lchown(apply.dir / "link", 0, 0)
+    in_namespaces(apply.dir / "top", *twice(*command), status=0)
+    assert "/srv/new tmpfs" in apply.read("top/kernel")
+
+
 def test_a_space_may_be_given_as_fstab_writes_it(apply: Apply) -> None:
     """Puppet takes no other form for a device or an option."""
     line = "//nas/My\\040Files /mnt/my\\040files cifs domain=A\\040B 0 0\n"

@@ -45,6 +45,8 @@ module Stead
 
       outdated = !@present || !right_checksum?
       due = self['extract'] && (outdated || unfinished || (self['creates'] && !extracted))
+      Links.check(name) if outdated || due
+      Links.check(self['extract_path']) if due && [nil, 'root', '0'].include?(self['user'])
       change('ensure', 'downloaded') { download } if outdated
       change('creates', "extracted in #{self['extract_path']}") { extract } if due
     end
@@ -52,7 +54,10 @@ module Stead
     private
 
     def remove
-      change('ensure', 'removed') { [name, marker].each { |path| Target.change({ op: 'remove', path: path }) } } if @present
+      return unless @present
+
+      Links.check(name)
+      change('ensure', 'removed') { [name, marker].each { |path| Target.change({ op: 'remove', path: path }) } }
     end
 
     # The path of an empty file that exists until the extraction has succeeded. A partial extraction may already have made the path of

@@ -27,25 +27,8 @@ module Stead
     end
 
     def store(lines)
-      check_links if Target.uid.zero?
+      Links.check(path)
       Lines.write(path, lines)
-    end
-
-    # A user's link must not lead root to a file that this user could not replace.
-    def check_links
-      steps = [path, *FileResource.parents_of(path)]
-      Target.prefetch(steps.map { |step| Target.stat_request(step) })
-      steps.each do |step|
-        link = Target.stat(step)
-        next if link.nil? || link['type'] != 'symlink' || link['uid'].zero? || owners.include?(link['uid'])
-
-        raise Failure, "the link #{step} belongs to a user who owns neither the file that it leads to nor that file's directory"
-      end
-    end
-
-    def owners
-      real = Target.realpath(path)
-      [real, File.dirname(real)].filter_map { |place| Target.stat(place, true)&.fetch('uid') }
     end
 
     # Puts the line in the place of the first one that the block selects, or at the end, and drops the others.

@@ -39,9 +39,10 @@ module Stead
 
     def sync
       @is_fresh = false
+      check_mount_point unless absent?
       was_mounted = mounted?
       must_unmount = was_mounted && %w[absent unmounted].include?(self['ensure'])
-      change('ensure', 'unmounted') { Target.tool(['umount', name]) } if must_unmount
+      change('ensure', 'unmounted') { unmount } if must_unmount
       @remounts_after_edit = was_mounted && !must_unmount && !swap?
       edited = absent? ? remove_lines : set_line
       if edited && @remounts_after_edit
@@ -65,6 +66,11 @@ module Stead
       self['fstype'] == 'swap'
     end
 
+    # mount, umount and systemd all follow a link at the mount point.
+    def check_mount_point
+      Links.check(name) if name.start_with?('/')
+    end
+
     def mounted?
       return false if Target.offline || !name.start_with?('/')
 
@@ -86,10 +92,15 @@ module Stead
       @is_fresh = true
     end
 
+    def unmount
+      check_mount_point
+      Target.tool(['umount', name])
+    end
+
     def remount
       return mount('-o', 'remount') unless self['remounts'] == false
 
-      Target.tool(['umount', name])
+      unmount
       mount
     end
 
@@ -110,7 +121,7 @@ module Stead
         entry = parse(line)
         entry && (name.start_with?('/') || [nil, entry['device']].include?(self['device']))
       end
-      change('ensure', "removed from #{table}") { Lines.write(table, kept) } if kept != lines
+      change('ensure', "removed from #{table}") { write_table(kept) } if kept != lines
       kept != lines
     end
 
@@ -135,6 +146,11 @@ module Stead
     # options.
     def store(lines)
       journal.expect([self]) if @remounts_after_edit
+      write_table(lines)
+    end
+
+    def write_table(lines)
+      Links.check(table)
       Lines.write(table, lines)
     end
 

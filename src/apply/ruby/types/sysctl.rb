@@ -74,7 +74,10 @@ module Stead
     end
 
     def store(before, after)
-      change('ensure', absent? ? "removed from #{path}" : "set in #{path}") { Lines.write(path, after) } if after != before
+      return if after == before
+
+      Links.check(path)
+      change('ensure', absent? ? "removed from #{path}" : "set in #{path}") { Lines.write(path, after) }
     end
 
     def own_comment?(line)
