@@ -375,6 +375,33 @@ def test_who_is_left_goes_on_alone_when_told():
         c.wait_equal()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("way_out", ["a start without the flag", "deleting the file"])
+def test_a_forgotten_force_new_cluster_does_not_split_the_cluster(way_out):
+    with Cluster(1) as c:
+        c.start()
+        left, args = c[0], c[0].args
+        forced = [*args, "--force-new-cluster"]
+        left.args = forced
+        left.restart().restart()
+        c.join()
+        c.ctl()("put", "a", "1")
+        left.stop()
+        left.spawn()
+        assert left.wait_exit() != 0 and "--force-new-cluster is still set" in left.log
+        if way_out == "deleting the file":
+            (pathlib.Path(left.data_dir) / "member/forced").unlink()
+        else:
+            left.args = args
+            left.start()
+            assert len(c.ctl(left).lines("member", "list")) == 2
+        for m in c.members:
+            m.kill()
+        left.args = forced
+        left.start()
+        assert len(c.ctl(left).lines("member", "list")) == 1 and c.ctl(left).lines("get", "a") == ["a", "1"]
+
+
 def test_a_snapshot_becomes_a_cluster(tmp_path):
     saved = str(tmp_path / "saved")
     with Cluster(1) as old:

@@ -1,8 +1,14 @@
 /* --force-new-cluster: when most members are lost for good, nothing can be agreed on any more. The
  * one that is left writes into its log that the others were removed, and goes on alone. Nothing in
- * its log is thrown away: what was acknowledged may be there without a word that it was. */
+ * its log is thrown away: what was acknowledged may be there without a word that it was.
+ *
+ * A flag that is left in the settings would split the cluster at the next restart, once members
+ * have been added again. So a file records that the last start had the flag. */
 #include "etcd/server/server_internal.h"
 
+#include <fcntl.h>
+
+#include "base/file.h"
 #include "base/log.h"
 #include "wal/wal_internal.h"
 
@@ -11,7 +17,31 @@ struct removal {
     struct raft_hard_state hard_state;
     uint64_t last;
     struct buf frame, text, data;
+    const char *forced_path;
 };
+
+static char *forced_path_of(const struct server *s)
+{
+    return xasprintf("%s/member/forced", s->conf->data_dir);
+}
+
+/* A failure is only logged, because a full disk must not block the recovery. */
+static void record_forced(const char *path)
+{
+    const int r = file_write(AT_FDCWD, path, SLICE_EMPTY, 0600);
+
+    if (r < 0)
+        log_warn("etcdserver", "cannot record that this start had --force-new-cluster",
+                 LOG_STR("error", err_text(r)));
+}
+
+void server_forget_forced(const struct server *s)
+{
+    cleanup_free char *path = forced_path_of(s);
+
+    /* If the file stays, a later refusal names it. */
+    (void)unlink(path);
+}
 
 static int follow_change(void *ctx, const struct raft_entry *entry)
 {
@@ -65,6 +95,12 @@ static int write_removal(struct removal *x, struct wal *w, uint64_t self, struct
         return err_set(e, ERR_CONFIG,
                        "--force-new-cluster: this member was removed from its cluster; start one "
                        "that belongs to it");
+    if (access(x->forced_path, F_OK) == 0)
+        return err_say(e, ERR_CONFIG,
+                       "--force-new-cluster is still set, and members were added since it took "
+                       "effect. Remove it from the settings. To go on without those members too, "
+                       "delete '%s' instead",
+                       x->forced_path);
     wal_frame_begin(&x->frame);
     int r = add_changes(x, self);
     if (r < 0)
@@ -76,7 +112,8 @@ static int write_removal(struct removal *x, struct wal *w, uint64_t self, struct
 
 int server_stand_alone(struct server *s, const char *wal_dir, struct err *e)
 {
-    struct removal x = {0};
+    cleanup_free char *forced_path = forced_path_of(s);
+    struct removal x = {.forced_path = forced_path};
     struct wal_recovered rec = {0};
     struct wal *w = NULL;
     uint64_t applied, term;
@@ -97,6 +134,8 @@ int server_stand_alone(struct server *s, const char *wal_dir, struct err *e)
     x.last = rec.last_index;
     if (r == 0)
         r = write_removal(&x, w, rec.meta.member_id, e);
+    if (r == 0)
+        record_forced(forced_path);
     wal_close(w);
     cluster_deinit(&x.cluster);
     buf_deinit(&x.frame);

@@ -498,6 +498,8 @@ int server_open_member(struct server *s, struct err *e)
     s->readiness.agreed = version_of(s->cluster.version);
     if (r == 0 && c->force_new_cluster && wal_exists(wal))
         r = server_stand_alone(s, wal, e);
+    if (r == 0 && !c->force_new_cluster)
+        server_forget_forced(s);
     if (r == 0)
         r = open_log(s, wal, &first, e);
     if (r == 0)
