@@ -143,9 +143,7 @@ static int note_starts(struct fleet *f, const char *copies, const char *id, stru
             extent.start[k] = MAX(extent.start[k], c.segments[0].start);
     }
     log_record_set_starts(&f->a, record, &extent);
-    return r
-               ?: log_write_text(f, text_fmt(&f->a, "%s/record.json", dir),
-                                 json_text(&f->a, record), e);
+    return r ?: log_write_record(f, copies, id, record, e);
 }
 
 /* Whether the machine's own ledger has all of that in the directory. One that cannot be read has

@@ -86,7 +86,6 @@ static int fetch(struct run *run, struct fleet *task, const struct ledger_log *l
                  struct json *record, struct err *e)
 {
     const struct log_extent own = log_record_extent(record);
-    const char *dir = log_copy_dir(&task->a, COPIES_DIR, log->id);
     const int64_t failed_s = json_get_i64(record, "fetch_failed_s", 0);
 
     if (!run->terms.all && llabs(fleet_now_s() - failed_s) < FETCH_PAUSE_S)
@@ -96,9 +95,7 @@ static int fetch(struct run *run, struct fleet *task, const struct ledger_log *l
         return r;
     json_set_cstr(record, "fetch_failed_s", json_i64(&task->a, fleet_now_s()));
     json_set_cstr(record, "fetch_failure", json_cstr(&task->a, e->msg));
-    (void)(fleet_make_dir(dir, 0700, NULL)
-               ?: log_write_text(task, text_fmt(&task->a, "%s/record.json", dir),
-                                 json_text(&task->a, record), NULL));
+    (void)log_write_record(task, COPIES_DIR, log->id, record, NULL);
     return r;
 }
 
@@ -171,7 +168,7 @@ static int limit_former_copy(const struct run *run, const char *id, const uint64
     if (r < 0 || !json_get(record, "request") || memcmp(&before, &extent, sizeof extent) == 0)
         return r;
     log_record_set_starts(&f.a, record, &extent);
-    return log_write_text(&f, text_fmt(&f.a, "%s/record.json", dir), json_text(&f.a, record), e);
+    return log_write_record(&f, COPIES_DIR, id, record, e);
 }
 
 /* Whether this server's own TPM has signed all of the ledger. */

@@ -88,6 +88,16 @@ int log_read_record(struct fleet *f, const char *copies, const char *id, struct 
                            ret, e);
 }
 
+int log_write_record(struct fleet *f, const char *copies, const char *id, const struct json *record,
+                     struct err *e)
+{
+    const char *dir = log_copy_dir(&f->a, copies, id);
+
+    return fleet_make_dir(dir, 0700, e)
+               ?: log_write_text(f, text_fmt(&f->a, "%s/record.json", dir),
+                                 json_text(&f->a, record), e);
+}
+
 struct log_extent log_record_extent(const struct json *record)
 {
     const struct json *checkpoint = json_get(record, "checkpoint");

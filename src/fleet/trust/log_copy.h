@@ -65,6 +65,9 @@ const char *log_policy_key_path(struct arena *a, const char *keys, const char *n
 /* Does log_read_object for a machine's record in a directory of copies. */
 int log_read_record(struct fleet *f, const char *copies, const char *id, struct json **ret,
                     struct err *e);
+/* Writes that record, and makes its directory if necessary. */
+int log_write_record(struct fleet *f, const char *copies, const char *id, const struct json *record,
+                     struct err *e);
 /* Returns where a record says that its copies begin and end. The record may be NULL. The beginnings
  * may be later than those that the TPM has signed. */
 struct log_extent log_record_extent(const struct json *record);

@@ -146,7 +146,7 @@ static int fetch_file(const struct fetch *x, const char *dir, const struct json 
 
 /* Only what the TPM has signed is taken from the peer's record, and where the copy begins. What the
  * peer has found out besides is in the ledger. */
-static int write_record(const struct fetch *x, const char *dir, struct err *e)
+static int take_record(const struct fetch *x, struct err *e)
 {
     static const char *const taken[] = {"request", "checkpoint", "starts"};
     struct arena *a = &x->f->a;
@@ -155,7 +155,7 @@ static int write_record(const struct fetch *x, const char *dir, struct err *e)
     for (size_t i = 0; i < ARRAY_LEN(taken); i++)
         json_set_cstr(record, taken[i],
                       json_clone(a, json_get(json_get(x->offer, "record"), taken[i])));
-    return log_write_text(x->f, text_fmt(a, "%s/record.json", dir), json_text(a, record), e);
+    return log_write_record(x->f, INCOMING_DIR, x->log->id, record, e);
 }
 
 /* The two directories are exchanged at once, so a crash leaves one whole copy in place. */
@@ -191,7 +191,7 @@ static int fetch_copy(const struct fetch *x, const char *dir, struct err *e)
 
     json_each (file, json_get(x->offer, "files"))
         r = r ?: fetch_file(x, dir, file, e);
-    r = r ?: write_record(x, dir, e);
+    r = r ?: take_record(x, e);
     if (r == 0 && (r = log_review_copy(x->f, INCOMING_DIR, x->log->id, e)) < 0)
         return err_wrap(e, ERR_MALFORMED, "the copy of %s", x->from->name);
     return r ?: put_in_place(x, dir, e);

@@ -209,15 +209,14 @@ static int copy_logs(const struct turn *t, struct err *e)
 
 /* The machine's record is written before its copies are pruned, so that no crash makes pruning look
  * like tampering. A copy that is full has to be pruned before the TPM has signed its new start. */
-static int end_turn(const struct turn *t, const char *path, int result, const char *why,
-                    struct err *e)
+static int end_turn(const struct turn *t, int result, const char *why, struct err *e)
 {
     struct arena *a = &t->f->a;
 
     json_set_cstr(t->record, "failure", json_cstr(a, why));
     if (result == 0 || result == ERR_NOT_TRUSTED)
         json_set_cstr(t->record, "refusal", json_cstr(a, why));
-    int r = log_write_text(t->f, path, json_text(a, t->record), e);
+    int r = log_write_record(t->f, COPIES_DIR, t->id, t->record, e);
     const bool may_prune = result == 0 || result == ERR_LIMIT;
     if (!may_prune)
         return r;
@@ -249,7 +248,6 @@ int log_turn_take(const struct log_terms *terms, struct log_turn *turn, struct e
 
     fleet_init(&f);
     const char *dir = log_copy_dir(&f.a, COPIES_DIR, turn->id);
-    const char *path = text_fmt(&f.a, "%s/record.json", dir);
     struct turn t = {&f,
                      terms,
                      m,
@@ -258,7 +256,7 @@ int log_turn_take(const struct log_terms *terms, struct log_turn *turn, struct e
                      &turn->known,
                      clock_mono_ns(&clock_system) + terms->turn_ms * NS_PER_MS};
     cleanup_shared_lock int lock = log_lock_copy(&f.a, turn->id, terms->turn_ms, e);
-    int r = lock < 0 ? lock : fleet_make_dir(dir, 0700, e) ?: log_read_object(&f, path, &t.record, e);
+    int r = lock < 0 ? lock : fleet_make_dir(dir, 0700, e) ?: log_read_record(&f, COPIES_DIR, turn->id, &t.record, e);
     const struct json *last = json_get(t.record, "request");
     const int64_t copied_s = json_get_i64(last, "time_s", 0);
     const int64_t age_s = llabs(fleet_now_s() - (copied_s ?: m->tpm.since_s));
@@ -275,7 +273,7 @@ int log_turn_take(const struct log_terms *terms, struct log_turn *turn, struct e
     int result = copy_logs(&t, &why);
     if (result == -EAGAIN)
         result = copy_logs(&t, &why);
-    r = end_turn(&t, path, result, result < 0 ? why.msg : "", e);
+    r = end_turn(&t, result, result < 0 ? why.msg : "", e);
     turn->lacks_record = r < 0;
     turn->extent = log_record_extent(t.record);
     if (r == 0 && result == 0 && json_get_bool(t.record, "unlogged", false))
