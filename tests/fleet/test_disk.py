@@ -1,5 +1,6 @@
 """The encrypted data partition, on a loop device with swtpm, cryptsetup and sfdisk. tests/os/test_encryption.py boots it."""
 import contextlib
+import gzip
 import hashlib
 import json
 import os
@@ -7,6 +8,7 @@ import pathlib
 import shutil
 import subprocess
 import uuid
+from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives import hashes
@@ -371,6 +373,24 @@ def test_the_new_key_finishes_a_change_after_the_tpm_was_cleared(m):
     assert m.boot("1", "b", typed=new) == "open", m.console
     m.update("keep")
     assert m.boot("1", "b") == "open" and m.key() == new and m.decrypted() == m.plain
+
+
+def test_a_stored_journal_is_finished(m):
+    """The sample is step 2 for a volume of 12 MiB. Its chunk was chosen to encrypt to zeros, which keeps the file small."""
+    def encrypted(key, start, end):
+        aes = algorithms.AES(HKDF(hashes.SHA256(), 64, b"stead-data", b"aes-xts-plain64").derive(bytes.fromhex(key)))
+        return b"".join(Cipher(aes, modes.XTS((at // 512).to_bytes(16, "little"))).encryptor().update(m.plain[at:at + 4096])
+                        for at in range(start, end, 4096))
+
+    old, new = "11" * 16, "22" * 16
+    record = gzip.decompress(Path(__file__).with_name("reencryption-journal-v1.gz").read_bytes())
+    m.header(b"stead-reencryption-1\n".ljust(2 * MIB, b"\0") + record.ljust(14 * MIB, b"\0")
+             + encrypted(new, 0, 4 * MIB) + bytes(4 * MIB) + encrypted(old, 8 * MIB, 12 * MIB))
+    m.tpm.clear()
+    assert m.boot("1", "b", typed=new + "\n") == "open", m.console
+    volume = m.decrypted()
+    assert volume[:4 * MIB] == m.plain[:4 * MIB] and volume[8 * MIB:12 * MIB] == m.plain[8 * MIB:12 * MIB]
+    assert hashlib.sha256(volume[4 * MIB:8 * MIB]).hexdigest() == "1df9dcc1c3abbf03a48fc30d04d95dae8731ad3f6f98b0b4a42cd11f219e66e6"
 
 
 def test_a_change_that_cannot_begin_leaves_the_old_key_and_says_so(m):
