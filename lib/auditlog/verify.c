@@ -13,7 +13,7 @@ struct verifier {
      * lines. */
     const uint8_t *old_at;
     struct { /* the last entry that has read the TPM */
-        uint64_t line, time_ns;
+        uint64_t line;
         uint32_t boot;
         uint8_t before[SHA256_BYTES], after[SHA256_BYTES];
     } pcr;
@@ -138,8 +138,7 @@ static void notice_return(const struct verifier *v, const struct runlog_entry *e
     const bool begins_boot = entry->has_tpm && (!v->pcr.line || entry->boot > v->pcr.boot);
 
     if (v->cleared && begins_boot && entry->boot == v->anchored_boot && !is_zero(entry->pcr))
-        report(v, (struct runlog_break){RUNLOG_PCR_GAP, v->line, entry->time_ns,
-                                        v->verdict->anchored_ns});
+        report(v, (struct runlog_break){RUNLOG_PCR_GAP, v->line, entry->time_ns});
 }
 
 static void report_counter_gap(const struct verifier *v, const struct runlog_entry *anchor)
@@ -149,8 +148,7 @@ static void report_counter_gap(const struct verifier *v, const struct runlog_ent
     if (v->start.line)
         report(v, v->start);
     else
-        report(v, (struct runlog_break){RUNLOG_COUNTER_GAP, v->line, anchor->time_ns,
-                                        v->verdict->anchored_ns});
+        report(v, (struct runlog_break){RUNLOG_COUNTER_GAP, v->line, anchor->time_ns});
 }
 
 static int check_counter(const struct verifier *v, const struct runlog_entry *anchor, struct err *e)
@@ -203,7 +201,7 @@ static int check_pcr(const struct verifier *v, const struct runlog_entry *entry,
                        "PCR 15 in line %" PRIu64 " does not follow from line %" PRIu64
                        ": a start was removed or changed here",
                        v->line, v->pcr.line);
-    report(v, (struct runlog_break){RUNLOG_PCR_GAP, v->line, entry->time_ns, v->pcr.time_ns});
+    report(v, (struct runlog_break){RUNLOG_PCR_GAP, v->line, entry->time_ns});
     return note(v, v->line,
                 "has an unexplained PCR 15: another program extended it, or a start was removed or "
                 "changed before it was anchored");
@@ -214,7 +212,6 @@ static void follow_pcr(struct verifier *v, const struct runlog_entry *entry, str
     uint8_t digest[SHA256_BYTES];
 
     v->pcr.line = v->line;
-    v->pcr.time_ns = entry->time_ns;
     v->pcr.boot = entry->boot;
     memcpy(v->pcr.before, entry->pcr, SHA256_BYTES);
     memcpy(v->pcr.after, entry->pcr, SHA256_BYTES);

@@ -20,9 +20,6 @@ enum runlog_break_kind {
 struct runlog_break {
     enum runlog_break_kind kind;
     uint64_t line, time_ns;
-    /* The time of the last anchor before a gap in the counter, or of the last entry before one in
-     * the PCR. */
-    uint64_t before_ns;
 };
 
 struct runlog_expected {

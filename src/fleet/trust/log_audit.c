@@ -6,18 +6,84 @@
 #include "fleet/trust/log_copy.h"
 #include "fleet/trust/policy_file.h"
 
-/* The policies are ordered by their signed serials, and not by the names of their files. */
-static void insert_policy(struct log_audit *audit, struct tpm_policy p)
+static bool has_same_pcrs(const struct tpm_release *a, const struct tpm_release *b)
 {
-    size_t at = audit->n_policies++;
-
-    for (; at > 0 && audit->policies[at - 1].serial > p.serial; at--)
-        audit->policies[at] = audit->policies[at - 1];
-    audit->policies[at] = p;
+    return a->pcrs.mask == b->pcrs.mask && !tpm_pcrs_differing(&a->pcrs, &b->pcrs);
 }
 
-/* Of each policy only the releases and acknowledgements are kept, because a large fleet's policies
- * would fill the memory in a year. */
+/* Adds a release to a list, where it replaces one of an older policy with the same PCRs. Returns
+ * the new list. */
+static struct log_release *add_release(struct arena *a, struct log_release *list,
+                                       const struct tpm_release *release, int64_t serial)
+{
+    struct log_release *kept = list;
+
+    while (kept && (kept->serial >= serial || !has_same_pcrs(&kept->release, release)))
+        kept = kept->next;
+    if (!kept) {
+        const struct log_release first = {{"", .pcrs = release->pcrs}, .next = list};
+        kept = list = arena_dup(a, &first, sizeof first);
+        assert(kept);
+        memcpy(kept->release.owner, release->owner, TPM_OWNER_BYTES);
+    }
+    if (strcmp(kept->release.name, release->name) != 0)
+        kept->release.name = text_copy(a, slice_str(release->name));
+    kept->release.not_after_s = release->not_after_s;
+    kept->serial = serial;
+    return list;
+}
+
+static void take_releases(struct arena *a, struct log_audit *audit, const struct tpm_policy *p)
+{
+    for (const struct tpm_release *at = p->releases; at < p->releases + p->n_releases; at++) {
+        if (!at->is_private) {
+            audit->public_releases = add_release(a, audit->public_releases, at, p->serial);
+            continue;
+        }
+        struct log_release *list =
+            map_get(&audit->private_releases, slice_of(at->owner, TPM_OWNER_BYTES));
+        list = add_release(a, list, at, p->serial);
+        map_put(&audit->private_releases, slice_of(list->release.owner, TPM_OWNER_BYTES), list);
+    }
+}
+
+static void take_acknowledgements(struct arena *a, struct log_audit *audit,
+                                  const struct tpm_policy *p)
+{
+    for (size_t i = 0; i < p->n_acknowledged; i++) {
+        const struct slice id = slice_str(p->acknowledged[i].machine);
+        struct json *problems = map_get(&audit->acknowledged, id);
+        if (!problems) {
+            problems = json_arr(a);
+            map_put(&audit->acknowledged, slice_str(text_copy(a, id)), problems);
+        }
+        if (!text_array_has(problems, p->acknowledged[i].problem))
+            json_add(problems, json_fmt(a, "%s", p->acknowledged[i].problem));
+    }
+}
+
+const char *log_audit_find_release(const struct log_audit *audit, const uint8_t *ek,
+                                   const struct tpm_pcrs *pcrs, int64_t time_s)
+{
+    const struct log_release *const lists[] = {
+        audit->public_releases, map_get(&audit->private_releases, slice_of(ek, TPM_OWNER_BYTES))};
+    const char *name = "";
+    int64_t newest = -1;
+
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        for (const struct log_release *at = lists[i]; at; at = at->next) {
+            if (at->serial < newest || tpm_pcrs_differing(&at->release.pcrs, pcrs))
+                continue;
+            if (at->serial > newest)
+                name = "";
+            newest = at->serial;
+            if (!at->release.not_after_s || time_s <= at->release.not_after_s)
+                name = at->release.name;
+        }
+    }
+    return name;
+}
+
 static int read_policy(struct fleet *f, struct log_audit *audit, const char *name, struct err *e)
 {
     cleanup_pkey EVP_PKEY *key = NULL;
@@ -34,25 +100,8 @@ static int read_policy(struct fleet *f, struct log_audit *audit, const char *nam
     /* A policy that the fleet has never had, such as a signed draft, excuses nothing. */
     if (r < 0 || (audit->whole.n && !json_get(audit->ledger.policies, name)))
         return r;
-    struct tpm_release *kept = arena_alloc(&f->a, (p.n_releases + 1) * sizeof *kept);
-    struct tpm_policy_acknowledgement *known =
-        arena_alloc(&f->a, (p.n_acknowledged + 1) * sizeof *known);
-    if (!kept || !known)
-        return err_say(e, ERR_LIMIT, "%s/policies is too large: move away the oldest", audit->dir);
-    for (size_t i = 0; i < p.n_releases; i++) {
-        const struct tpm_release *release = &p.releases[i];
-        kept[i] =
-            (struct tpm_release){text_copy(&f->a, slice_str(release->name)), release->not_after_s,
-                                 release->pcrs, .is_private = release->is_private};
-        memcpy(kept[i].owner, release->owner, sizeof release->owner);
-    }
-    for (size_t i = 0; i < p.n_acknowledged; i++)
-        known[i] = (struct tpm_policy_acknowledgement){
-            text_copy(&f->a, slice_str(p.acknowledged[i].machine)),
-            text_copy(&f->a, slice_str(p.acknowledged[i].problem))};
-    insert_policy(audit,
-                  (struct tpm_policy){p.serial, .releases = kept, .n_releases = p.n_releases,
-                                      .acknowledged = known, .n_acknowledged = p.n_acknowledged});
+    take_releases(&f->a, audit, &p);
+    take_acknowledgements(&f->a, audit, &p);
     return 0;
 }
 
@@ -168,6 +217,8 @@ int log_audit_open(struct fleet *f, struct log_audit *audit, struct err *e)
 
     ledger_init(&audit->whole, a);
     ledger_init(&audit->ledger, a);
+    map_init(&audit->private_releases, audit->whole.by_id.seed);
+    map_init(&audit->acknowledged, audit->whole.by_id.seed);
     audit->problems = json_arr(a);
     int r = log_read_object(f, text_fmt(a, "%s/members.json", audit->dir), &audit->members, e);
     r = r ?: read_ledger(f, audit, e);
@@ -177,8 +228,6 @@ int log_audit_open(struct fleet *f, struct log_audit *audit, struct err *e)
     r = r ?: log_list_dir(a, text_fmt(a, "%s/policies", audit->dir), &policies, e);
     if (r != 0)
         return r;
-    audit->policies = arena_alloc(a, (policies->n + 1) * sizeof *audit->policies);
-    assert(audit->policies);
     json_each (name, policies)
         r = r ?: read_policy(f, audit, text_copy(a, name->text), e);
     json_each (entry, audit->ledger.policies)
@@ -190,6 +239,8 @@ void log_audit_close(struct log_audit *audit)
 {
     ledger_deinit(&audit->whole);
     ledger_deinit(&audit->ledger);
+    map_deinit(&audit->private_releases);
+    map_deinit(&audit->acknowledged);
 }
 
 bool log_audit_is_member(const struct log_audit *audit, const char *id)

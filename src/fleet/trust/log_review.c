@@ -17,8 +17,9 @@ struct review {
     const char *id, *dir;
     bool is_member;
     struct json *report, *request;
-    uint64_t start[LOG_KINDS]; /* Where the copies have to begin. */
-    struct json *boots;        /* The machine's boots, by their epochs and numbers. */
+    const struct json *acknowledged; /* The problems that policies acknowledge, or NULL. */
+    uint64_t start[LOG_KINDS];       /* Where the copies have to begin. */
+    struct json *boots;              /* The machine's boots, by their epochs and numbers. */
     /* The lines of rkt's log that follow a clearing of the TPM, as an array. Each begins an epoch.
      */
     struct json *clearings;
@@ -49,11 +50,9 @@ static void add_past_problem(const struct review *v, const char *raw)
 {
     const char *text = text_ascii(v->a, slice_str(raw), (size_t)2 * RUNLOG_TEXT_MAX);
 
-    for (size_t i = 0; i < v->audit->n_policies; i++) {
-        if (tpm_policy_acknowledges(&v->audit->policies[i], v->id, text)) {
-            add_once(v, "acknowledged", text);
-            return;
-        }
+    if (text_array_has(v->acknowledged, text_fmt(v->a, "%.*s", (int)TPM_POLICY_TEXT_MAX, text))) {
+        add_once(v, "acknowledged", text);
+        return;
     }
     add_once(v, "problems", text);
     add_once(v, "acknowledgeable", text);
@@ -73,21 +72,6 @@ static const char *time_text(struct arena *a, uint64_t ns)
     char text[RFC3339_CHARS];
 
     return text_copy(a, slice_of(text, rfc3339_write_fixed(ns, 0, text)));
-}
-
-/* Returns the name of the release with these PCRs, or "" for none. The newest policy that has the
- * PCRs decides, so an older policy cannot revive a retired release. */
-static const char *release_of(const struct review *v, const struct tpm_pcrs *pcrs, int64_t time_s)
-{
-    const struct tpm_release *found;
-    struct err e = {0};
-
-    for (size_t i = v->audit->n_policies; i-- > 0;) {
-        const struct tpm_policy *p = &v->audit->policies[i];
-        if (tpm_policy_match(p, v->ek, pcrs, 0, &found, &e) == 0)
-            return tpm_policy_match(p, v->ek, pcrs, time_s, &found, &e) == 0 ? found->name : "";
-    }
-    return "";
 }
 
 static const char *boot_key(const struct review *v, int64_t epoch, int64_t boot)
@@ -113,7 +97,8 @@ static void take_anchor(const struct review *v, const struct runlog_entry *ancho
         return;
     json_set_cstr(
         boot, "release",
-        printable(v->a, slice_str(release_of(v, &pcrs, (int64_t)(anchor->time_ns / NS_PER_S)))));
+        printable(v->a, slice_str(log_audit_find_release(v->audit, v->ek, &pcrs,
+                                                         (int64_t)(anchor->time_ns / NS_PER_S)))));
     json_set_cstr(
         boot, "volume",
         json_cstr(v->a, text_hex(v->a, slice_of(pcrs.value[TPM_PCR_VOLUME], SHA256_BYTES))));
@@ -148,11 +133,11 @@ static void take_break(void *review, const struct runlog_break *found)
     if (found->kind == RUNLOG_CLEARED)
         json_add(v->clearings, json_i64(v->a, (int64_t)found->line));
     else if (found->time_ns >= v->audit->since_ns)
-        add_past_problem(v, text_fmt(v->a, "%s missing after %s, before line %" PRIu64,
+        add_past_problem(v, text_fmt(v->a, "%s missing before line %" PRIu64 ", which is from %s",
                                      found->kind == RUNLOG_PCR_GAP
                                          ? "PCR 15 shows that an entry is"
                                          : "the TPM's counter shows that an anchor is",
-                                     time_text(v->a, found->before_ns), found->line));
+                                     found->line, time_text(v->a, found->time_ns)));
 }
 
 /* Begins a new epoch if the entry in this line is the first after the TPM was cleared. */
@@ -204,13 +189,33 @@ static void take_checkpoint(struct review *v)
     if (runlog_entry_parse(&scratch, v->checkpoint.line, &entry) == 0) {
         const struct tpm_pcrs pcrs = runlog_anchor_pcrs(&entry);
         const int64_t copied_s = json_get_i64(v->request, "time_s", 0);
-        if ((uint64_t)copied_s >= v->audit->since_ns / NS_PER_S && !*release_of(v, &pcrs, copied_s))
+        if ((uint64_t)copied_s >= v->audit->since_ns / NS_PER_S &&
+            !*log_audit_find_release(v->audit, v->ek, &pcrs, copied_s))
             add_problem(v, "its last checkpoint is from a system that no policy allows");
     }
     arena_deinit(&scratch);
 }
 
-static void name_releases(const struct review *v)
+/* Names a boot that no policy allows. The first anchor's number makes the text unique, since the
+ * machine chooses the time, and a cleared TPM repeats the boot counts. If pruning may have cut into
+ * the boot, an acknowledgement of its earlier anchor gives the text. */
+static const char *describe_refused_boot(const struct review *v, const struct json *boot,
+                                         bool may_be_cut)
+{
+    const char *label =
+        text_fmt(v->a, "it ran a system that no policy allows (boot %" PRId64 ", anchor ",
+                 json_get_i64(boot, "boot", 0));
+    const int64_t anchor = json_get_i64(boot, "anchor", 0);
+
+    json_each (item, v->acknowledged) {
+        const char *text = text_copy(v->a, item->text), *found = strstr(text, label);
+        if (may_be_cut && found && strtoll(found + strlen(label), NULL, 10) < anchor)
+            return text;
+    }
+    return text_fmt(v->a, "at %s %s%" PRId64 ")", text_member(v->a, boot, "time"), label, anchor);
+}
+
+static void name_releases(const struct review *v, bool is_pruned)
 {
     json_each (event, json_get(v->report, "events")) {
         const struct json *boot = json_get(v->boots, boot_key(v, json_get_i64(event, "epoch", 0),
@@ -221,12 +226,10 @@ static void name_releases(const struct review *v)
         if (!json_get(boot, "boot"))
             continue;
         json_add(json_get(v->report, "boots"), json_clone(v->a, boot));
-        /* The anchor's number makes the text unique, since the machine chooses the time. */
+        const bool may_be_cut =
+            is_pruned && boot == v->boots->first && json_get_i64(boot, "epoch", 0) == 1;
         if (!json_get_str(boot, "release").n)
-            add_past_problem(
-                v,
-                text_fmt(v->a, "at %s it ran a system that no policy allows (anchor %" PRId64 ")",
-                         text_member(v->a, boot, "time"), json_get_i64(boot, "anchor", 0)));
+            add_past_problem(v, describe_refused_boot(v, boot, may_be_cut));
     }
 }
 
@@ -276,7 +279,7 @@ static int review_rkt(struct review *v, EVP_PKEY *key, struct err *e)
     if (r == 0)
         take_checkpoint(v);
     take_entries(v, slice_skip(buf_slice(&log), size), v->verdict.anchored_line + 1);
-    name_releases(v);
+    name_releases(v, start > 0);
     if (start)
         json_add(shown, json_fmt(v->a,
                                  "The server has pruned the first %" PRIu64
@@ -437,6 +440,7 @@ static struct review review_make(struct fleet *f, const struct log_audit *audit,
                              log_copy_dir(a, audit->dir, id),
                              log_audit_is_member(audit, id),
                              json_obj(a),
+                             .acknowledged = map_get(&audit->acknowledged, slice_str(id)),
                              .boots = json_obj(a),
                              .clearings = json_arr(a),
                              .epoch = 1};
