@@ -8,7 +8,6 @@ import pathlib
 import shutil
 import subprocess
 import uuid
-from pathlib import Path
 
 import pytest
 from cryptography.hazmat.primitives import hashes
@@ -383,7 +382,7 @@ def test_a_stored_journal_is_finished(m):
                         for at in range(start, end, 4096))
 
     old, new = "11" * 16, "22" * 16
-    record = gzip.decompress(Path(__file__).with_name("reencryption-journal-v1.gz").read_bytes())
+    record = gzip.decompress(pathlib.Path(__file__).with_name("reencryption-journal-v1.gz").read_bytes())
     m.header(b"stead-reencryption-1\n".ljust(2 * MIB, b"\0") + record.ljust(14 * MIB, b"\0")
              + encrypted(new, 0, 4 * MIB) + bytes(4 * MIB) + encrypted(old, 8 * MIB, 12 * MIB))
     m.tpm.clear()

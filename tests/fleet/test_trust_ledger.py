@@ -23,6 +23,7 @@ COPIES = "var/lib/stead-fleet/logs"
 RKT_LOG = "var/lib/rkt-log/log.jsonl"
 RUN = "stead rkt run --net=none --no-overlay --insecure-options=image /root/app.aci"
 PUBLISH = "stead trust sign policy --key key; stead trust apply policy"
+LIST_POLICIES = "stead etcdctl get --prefix --keys-only /stead/trust/policies/"
 
 
 @pytest.fixture(scope="module")
@@ -143,6 +144,33 @@ def test_a_deleted_release_and_acknowledgement_still_explain_the_past(site: Site
     assert found["problems"] == [] and starts(found["w"])[-2:] == [(3, "one"), (4, "two")] and len(found["w"]["acknowledged"]) == 3
 
 
+def test_a_full_disk_and_a_sealed_vault_lose_nothing(site: Site) -> None:
+    a, w = site.a, site.w
+    count = "stead etcdctl get --prefix /stead/trust/ledger/ | grep -c '\"kind\":\"policy\"'"
+    policies = int(a.sh(count))
+    a.sh(f"""systemctl stop stead-fleet; cp -a /{COPIES} /saved; mount -t tmpfs -o size=450m,mode=755 none /{COPIES}
+             cp -a /saved/. /{COPIES}; fallocate -l $(df -B1 --output=avail /{COPIES} | tail -1) /{COPIES}/filler
+             systemctl start stead-fleet""")
+    w.sh(f"stead rkt log record --source=full /a={'ab' * 32}")
+    for _ in range(2):
+        assert "No space left on device" in a.sh(f"exec 2>&1; {PUBLISH}")
+    assert "No space left on device" in refusal(a, "stead trust audit --refresh")
+    assert "No space left on device" in a.sh("stead status || true") and int(a.sh(count)) == policies + 2
+
+    site.fleet.vault(a, "operator seal")
+    a.sh(f"rm /{COPIES}/filler")
+    a.until(f"sleep 2; grep -q '\"source\":\"full\"' /{COPIES}/machines/w.*/rkt-*; stead trust audit")
+    w.sh(f"stead rkt log record --source=sealed /a={'ab' * 32}")
+    found = audit(a)
+    assert found["problems"] == [] and [(event["source"], event["proven"]) for event in found["w"]["events"][-2:]] == [("full", True), ("sealed", True)]
+    status = a.sh("stead status || true")
+    assert "sealed" in status and "cannot copy" not in status and len(a.sh(f"ls /{COPIES}/policies").split()) == policies + 2
+    site.fleet.unseal(a)
+    a.sh(f"systemctl stop stead-fleet; rm -r /saved; cp -a /{COPIES} /saved; umount /{COPIES}; rm -r /{COPIES}; mv /saved /{COPIES}")
+    a.sh("systemctl start stead-fleet")
+    wait_ready(a, w)
+
+
 def test_a_long_log_is_rotated_once_it_is_copied(site: Site) -> None:
     a, w, log = site.a, site.w, site.w.root / RKT_LOG
     last = log.read_bytes().splitlines(keepends=True)[-1]
@@ -215,11 +243,33 @@ def test_a_copy_begins_in_the_segment_with_the_ledgers_beginning(site: Site) -> 
     assert '"rkt_start":1,' in a.sh(f"tail -1 /{COPIES}/ledger.jsonl") and all(path.exists() for path in segments)
 
 
+def test_etcd_keeps_only_the_newest_policies(site: Site) -> None:
+    """The next two tests need the older ones. White space makes each text another, and leaves its signature valid."""
+    a = site.a
+    text = a.sh("""echo '{"format": "stead-trust-policy-1", "serial": 0, "required": true, "releases": []}' >empty
+                   stead trust sign empty --key key >&2; cat empty""")
+    first = min(a.root.glob(f"{COPIES}/policies/*"))
+    for n in range(34):
+        (a.root / "large").write_text(text.ljust((1 << 20) - n))
+        (a.root / "large").rename(first.with_name(f"{900 + n:012}{first.name[12:]}"))
+    assert audit(a, "--since=2021-01-01T00:00:00Z")["problems"] == []
+    assert len(a.sh(LIST_POLICIES).split()) == 32
+
+
 def test_the_history_outlives_the_last_of_its_servers(site: Site) -> None:
     a, b = site.a, site.b
     b.sh(a.sh("stead token --tpm --role server"))
     wait_ready(a, b)
-    a.sh("stead leave")
+    audit(b, "--since=2021-01-01T00:00:00Z")
+    oldest = min(a.root.glob(f"{COPIES}/policies/*")).name
+    (a.root / COPIES / "policies" / oldest).rename(a.root / "hidden")
+    (b.root / COPIES / "policies" / oldest).unlink()
+    assert f"the policy {oldest} is missing or replaced" in audit(b, "--since=2021-01-01T00:00:00Z")["problems"]
+    assert "copy it from a backup" in b.sh("stead status || true")
+    a.sh("(stead leave && echo done) >/left 2>&1 </dev/null &")
+    a.until("grep 'b may still need the policies that a has' /left")
+    a.sh(f"mv /hidden /{COPIES}/policies/{oldest}")
+    a.until("grep -x done /left")
     found = audit(b, "--since=2021-01-01T00:00:00Z")
     assert found["problems"] == [] and history(found["w"]) == site.history
     assert [boot["release"] for boot in found["a"]["boots"]] == ["one", "two"] and not found["a"]["member"]
@@ -245,7 +295,7 @@ def test_etcd_gets_back_the_entries_that_it_has_lost_but_replaces_none(site: Sit
     before = c.sh(listing)
     c.sh("flock /run/stead-fleet/ledger.lock sh -c 'for p in ledger policies; do stead etcdctl del --prefix /stead/trust/$p/; done'")
     assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == [] and c.sh(listing) == before
-    assert len(c.sh("stead etcdctl get --prefix --keys-only /stead/trust/policies/").split()) == before.count('"kind":"policy"')
+    assert len(c.sh(LIST_POLICIES).split()) == 32
     c.sh(f"flock /run/stead-fleet/ledger.lock sed -i 3s/kind/dink/ /{COPIES}/ledger.jsonl")
     assert audit(c, "--since=2021-01-01T00:00:00Z")["problems"] == []
     last = c.sh("stead etcdctl get --prefix --keys-only /stead/trust/ledger/").split()[-1]

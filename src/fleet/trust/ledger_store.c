@@ -33,13 +33,13 @@ static const char *entry_key(struct fleet *f, int64_t seq)
 }
 
 /* Gives "" for a key that does not exist. */
-static int get(struct fleet *f, const char *key, const char **ret, struct err *e)
+static int get(struct fleet *f, struct arena *a, const char *key, const char **ret, struct err *e)
 {
     cleanup_free struct key_entry *entry = NULL;
     struct kv *kv = NULL;
     const int r = etcd_connect(f, &kv, e) ?: kv_get(kv, slice_str(key), &entry, e);
 
-    *ret = r == 0 ? text_copy(&f->a, key_entry_value(entry)) : "";
+    *ret = r == 0 ? text_copy(a, key_entry_value(entry)) : "";
     return r < 0 ? err_wrap(e, r, "etcd") : 0;
 }
 
@@ -54,11 +54,19 @@ static int put(struct fleet *f, const char *key, struct slice value, int64_t whe
     return r < 0 ? err_wrap(e, r, "write etcd's key %s", key) : 0;
 }
 
+static int delete_key(struct fleet *f, const char *key, struct err *e)
+{
+    struct kv *kv = NULL;
+    const int r = etcd_connect(f, &kv, e) ?: kv_delete(kv, slice_str(key), KV_ANY, e);
+
+    return MIN(r, 0);
+}
+
 int ledger_compare(struct fleet *f, const struct ledger *l, int64_t *ret, struct err *e)
 {
     for (*ret = l->n; *ret > 0; --*ret) {
         const char *line;
-        const int r = get(f, entry_key(f, *ret), &line, e);
+        const int r = get(f, &f->a, entry_key(f, *ret), &line, e);
         if (r < 0)
             return r;
         if (!*line)
@@ -84,7 +92,7 @@ int ledger_sync(struct fleet *f, struct ledger *l, int64_t common, struct err *e
     }
     while (r == 0) {
         const char *line;
-        r = get(f, entry_key(f, l->n + 1), &line, e);
+        r = get(f, &f->a, entry_key(f, l->n + 1), &line, e);
         if (!*line)
             break;
         r = ledger_read(l, slice_str(line), l->n + 1, e);
@@ -108,14 +116,20 @@ int ledger_put_policy(struct fleet *f, const char *text, struct err *e)
                KV_ANY, e);
 }
 
-int ledger_get_policy(struct fleet *f, const char *digest, const char **ret, struct err *e)
+int ledger_get_policy(struct fleet *f, struct arena *a, const char *digest, const char **ret,
+                      struct err *e)
 {
     const char *key = text_fmt(&f->a, POLICY_PREFIX "%s", digest);
-    const int r = get(f, key, ret, e);
+    const int r = get(f, a, key, ret, e);
 
     if (r == 0 && strcmp(text_sha256(&f->a, *ret), digest) != 0)
         return err_say(e, ERR_NOT_FOUND, "etcd's key %s is missing or damaged", key);
     return r;
+}
+
+int ledger_delete_policy(struct fleet *f, const char *digest, struct err *e)
+{
+    return delete_key(f, text_fmt(&f->a, POLICY_PREFIX "%s", digest), e);
 }
 
 int ledger_get_checkpoints(struct fleet *f, struct json **ret, struct err *e)
@@ -144,12 +158,9 @@ int ledger_put_checkpoint(struct fleet *f, const char *id, const struct log_exte
 {
     const char *key = text_fmt(&f->a, CHECKPOINT_PREFIX "%s", id);
     struct json *value = json_obj(&f->a);
-    struct kv *kv = NULL;
 
-    if (!extent) {
-        const int r = etcd_connect(f, &kv, e) ?: kv_delete(kv, slice_str(key), KV_ANY, e);
-        return MIN(r, 0);
-    }
+    if (!extent)
+        return delete_key(f, key, e);
     log_extent_write(&f->a, extent, value);
     return put(f, key, json_text(&f->a, value), KV_ANY, e);
 }

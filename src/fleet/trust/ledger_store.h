@@ -25,9 +25,16 @@ int ledger_sync(struct fleet *f, struct ledger *l, int64_t common, struct err *e
 /* Adds an entry to etcd and to l. Returns ERR_IN_USE if another server has added one first. */
 int ledger_append(struct fleet *f, struct ledger *l, struct json *entry, struct err *e);
 
-/* These store and read the text of a policy, by its SHA-256 in hexadecimal. */
+/* etcd keeps the texts of the newest policies up to this size. That is 50 policies of 1,000
+ * machines with GRUB, or years of a small fleet's. Older ones are in each server's copies. */
+#define LEDGER_POLICIES_MAX ((int64_t)32 << 20)
+
+/* These store, read and delete the text of a policy, by its SHA-256 in hexadecimal. The text is
+ * read into a, and a missing or damaged one gives ERR_NOT_FOUND. */
 int ledger_put_policy(struct fleet *f, const char *text, struct err *e);
-int ledger_get_policy(struct fleet *f, const char *digest, const char **ret, struct err *e);
+int ledger_get_policy(struct fleet *f, struct arena *a, const char *digest, const char **ret,
+                      struct err *e);
+int ledger_delete_policy(struct fleet *f, const char *digest, struct err *e);
 
 /* Gives an object with the last checkpoint of each log that goes on, by the log's ID. Each has the
  * members of log_extent_write. */

@@ -5,6 +5,7 @@
 #include "fleet/cluster/registry.h"
 #include "fleet/trust/ledger_store.h"
 #include "fleet/trust/log_copy.h"
+#include "fleet/trust/log_peer.h"
 #include "fleet/trust/trust.h"
 
 /* How long to wait for the ledger's lock, whose holder may be waiting for etcd. */
@@ -63,69 +64,152 @@ static const char *name_present_policy(struct fleet *f, const struct ledger *l)
     return text_fmt(&f->a, "%s.%.12s.json", stem, trust->digest);
 }
 
-/* Old policies are kept, because they name the releases of old anchors. */
-static int keep_present_policy(struct fleet *f, const struct ledger *l, struct err *e)
+static int record_policy(struct fleet *f, struct ledger *l, const char *name, const char *key,
+                         const char *text, struct err *e)
 {
-    const char *text = NULL;
+    struct json *entry = text_object(&f->a, "kind", "policy", "file", name, "sha256",
+                                     text_sha256(&f->a, text), "key", key, NULL);
 
-    return trust_get_text(f, &text, e)
-               ?: write_policy(f, name_present_policy(f, l), f->roster.settings.trust.key, text, e);
+    json_set_cstr(entry, "bytes", json_i64(&f->a, (int64_t)strlen(text)));
+    return ledger_put_policy(f, text, e) ?: ledger_append(f, l, entry, e);
 }
 
-static int record_policy(struct fleet *f, struct ledger *l, const char *name, struct err *e)
+/* Each policy's text lies in a task of its own, here and below, because a year of them would fill
+ * the memory. */
+static int record_policy_file(struct fleet *f, struct ledger *l, const char *name, struct err *e)
 {
     const char *text = "", *key = "";
-    int r = fleet_read_file(f, policy_path(f, name), &text, e);
+    cleanup_fleet struct fleet task;
 
+    fleet_init(&task);
+    int r = fleet_read_file(&task, policy_path(f, name), &text, e);
     r = r ?: fleet_read_file(f, log_policy_key_path(&f->a, COPIES_DIR "/keys", name), &key, e);
-    r = r ?: ledger_put_policy(f, text, e);
-    return r
-               ?: ledger_append(f, l,
-                                text_object(&f->a, "kind", "policy", "file", name, "sha256",
-                                            text_sha256(&f->a, text), "key", key, NULL),
-                                e);
+    return r ?: record_policy(f, l, name, key, text, e);
 }
 
+/* Records the files that the ledger lacks, and then the present policy. That goes to etcd first, so
+ * a full disk does not lose it. Old policies are kept, because they name the releases of old
+ * anchors. */
 static int record_policies(struct fleet *f, struct ledger *l, struct err *e)
 {
+    const char *text = NULL;
     struct json *names = NULL;
-    int r = keep_present_policy(f, l, e) ?: log_list_dir(&f->a, COPIES_DIR "/policies", &names, e);
+    int r = log_list_dir(&f->a, COPIES_DIR "/policies", &names, e);
 
     json_each (item, names) {
         const char *name = text_copy(&f->a, item->text);
         if (r == 0 && ledger_is_policy_name(name) && !json_get(l->policies, name))
-            r = record_policy(f, l, name, e);
+            r = record_policy_file(f, l, name, e);
+    }
+    const char *present = name_present_policy(f, l);
+    if (r < 0 || json_get(l->policies, present))
+        return r;
+    return trust_get_text(f, &text, e)
+               ?: record_policy(f, l, present, f->roster.settings.trust.key, text, e);
+}
+
+/* Returns 1 if this server has the entry's policy, 0 if its file is missing or damaged, or a
+ * negated errno. */
+static int read_own_policy(struct fleet *task, const struct json *entry, const char **ret,
+                           struct err *e)
+{
+    const int r = fleet_read_file(task, policy_path(task, text_copy(&task->a, entry->key)), ret, e);
+
+    if (r < 0)
+        return r == -ENOENT || r == ERR_MALFORMED ? 0 : r;
+    return slice_eq_str(json_get_str(entry, "sha256"), text_sha256(&task->a, *ret));
+}
+
+/* Puts the entry's text into etcd, or deletes it there. Neither happens unless this server has it.
+ */
+static int store_policy(struct fleet *f, const struct json *entry, bool is_kept, struct err *e)
+{
+    const char *digest = text_member(&f->a, entry, "sha256"), *text = NULL;
+    cleanup_fleet struct fleet task;
+
+    fleet_init(&task);
+    int r = ledger_get_policy(f, &task.a, digest, &text, e);
+    if (r < 0 && r != ERR_NOT_FOUND)
+        return r;
+    const bool is_in_etcd = r == 0;
+    if (is_in_etcd == is_kept)
+        return 0;
+    r = read_own_policy(&task, entry, &text, e);
+    if (r <= 0)
+        return r;
+    return is_kept ? ledger_put_policy(f, text, e) : ledger_delete_policy(f, digest, e);
+}
+
+/* Leaves etcd with the texts of the newest policies, up to LEDGER_POLICIES_MAX. */
+static int store_policies(struct fleet *f, const struct ledger *l, struct err *e)
+{
+    int64_t left = 0;
+    int r = 0;
+
+    json_each (entry, l->policies)
+        left += json_get_i64(entry, "bytes", 0);
+    json_each (entry, l->policies) {
+        r = r ?: store_policy(f, entry, left <= LEDGER_POLICIES_MAX, e);
+        left -= json_get_i64(entry, "bytes", 0);
     }
     return r;
 }
 
-static int fetch_policies(struct fleet *f, const struct ledger *l, struct err *e)
+/* Writes the file of the entry's policy if it is missing. The text comes from that server, or from
+ * etcd if it is NULL. Returns ERR_NOT_FOUND if the source lacks it. */
+static int fetch_policy(struct fleet *f, const struct machine *server, const struct json *entry,
+                        struct err *e)
 {
-    json_each (entry, l->policies) {
-        const char *name = text_copy(&f->a, entry->key), *text = NULL;
-        int r = exists(policy_path(f, name), e);
-        if (r == 0)
-            r = ledger_get_policy(f, text_member(&f->a, entry, "sha256"), &text, e)
-                    ?: write_policy(f, name, text_member(&f->a, entry, "key"), text, e);
-        if (r < 0)
-            return r;
-    }
-    return 0;
+    const char *name = text_copy(&f->a, entry->key), *digest = text_member(&f->a, entry, "sha256"),
+               *text = NULL;
+    cleanup_fleet struct fleet task;
+
+    fleet_init(&task);
+    int r = exists(policy_path(f, name), e);
+    if (r != 0)
+        return MIN(r, 0);
+    if (server)
+        r = log_peer_get_policy(&task, server, name, &text, e);
+    else
+        r = ledger_get_policy(f, &task.a, digest, &text, e);
+    if (r == 0 && strcmp(text_sha256(&task.a, text), digest) != 0)
+        r = ERR_NOT_FOUND;
+    if (r == ERR_NOT_FOUND)
+        return err_say(e, r,
+                       "neither etcd nor another server has the policy %s; copy it from a backup "
+                       "to " COPIES_DIR "/policies",
+                       name);
+    return r ?: write_policy(&task, name, text_member(&task.a, entry, "key"), text, e);
 }
 
-/* Stores the texts of the policies again, before a restored etcd gets back entries from l. */
-static int restore_policies(struct fleet *f, const struct ledger *l, struct err *e)
+/* A policy that the source lacks does not keep the others away. */
+static int fetch_policies_from(struct fleet *f, const struct machine *server,
+                               const struct ledger *l, struct err *e)
 {
+    int result = 0;
+
     json_each (entry, l->policies) {
-        const char *text = NULL;
-        int r = ledger_get_policy(f, text_member(&f->a, entry, "sha256"), &text, e);
-        if (r == ERR_NOT_FOUND)
-            r = fleet_read_file(f, policy_path(f, text_copy(&f->a, entry->key)), &text, e)
-                    ?: ledger_put_policy(f, text, e);
+        struct err why = {0};
+        const int r = fetch_policy(f, server, entry, &why);
         if (r < 0)
-            return r;
+            result = err_say(e, r, "%s", why.msg);
+        if (r < 0 && r != ERR_NOT_FOUND)
+            break;
     }
-    return 0;
+    return result;
+}
+
+/* Returns ERR_NOT_FOUND if a policy is still missing that etcd no longer has. */
+static int fetch_policies(struct fleet *f, const struct ledger *l, struct err *e)
+{
+    const int r = fetch_policies_from(f, NULL, l, e);
+
+    if (r != ERR_NOT_FOUND)
+        return r;
+    roster_each_server (m, &f->roster)
+        if (strcmp(m->key, f->self.key) != 0 && fetch_policies_from(f, m, l, e) == 0)
+            return 0;
+    return err_wrap(e, r, "an old policy is missing");
 }
 
 /* --- logs --- */
@@ -267,13 +351,18 @@ static int attempt(struct fleet *f, struct ledger *l, struct err *e)
     int64_t common;
     int r = ledger_compare(f, l, &common, e);
 
+    /* A restored etcd gets the policies' texts before the entries that name them. */
     if (r == 0 && common < l->n)
-        r = restore_policies(f, l, e);
+        r = store_policies(f, l, e);
     r = r ?: ledger_sync(f, l, common, e) ?: registry_refresh(f, NULL, e);
     if (r == 0 && l->n == 0)
         r = ledger_append(
             f, l, text_object(&f->a, "kind", "fleet", "id", f->roster.settings.id, NULL), e);
-    return r ?: record_policies(f, l, e) ?: record_logs(f, l, e) ?: fetch_policies(f, l, e);
+    const size_t n_policies = l->policies->n;
+    r = r ?: record_policies(f, l, e);
+    if (r == 0 && l->policies->n > n_policies)
+        r = store_policies(f, l, e);
+    return r ?: record_logs(f, l, e) ?: fetch_policies(f, l, e);
 }
 
 /* Whether the copy was left by an earlier membership of this machine, and does not fit the fleet's

@@ -11,8 +11,9 @@
 #include "fleet/trust/ledger.h"
 
 /* Does that on a server of a trusted fleet, and refreshes f->roster. l has to be empty. Returns 0,
- * a negated errno, a failure of etcd, or ERR_NOT_TRUSTED if etcd has another ledger. After a
- * failure, l has what this server's copy has. */
+ * a negated errno, a failure of etcd, ERR_IN_USE if the lock is taken, ERR_NOT_FOUND if this server
+ * lacks an old policy, or ERR_NOT_TRUSTED if etcd has another ledger. After a failure, l has what
+ * this server's copy has. */
 int ledger_update(struct fleet *f, struct ledger *l, struct err *e);
 /* Calls ledger_update around a change that might otherwise be over before a server has seen it. A
  * failure is only a warning on stderr. It does nothing unless the fleet is trusted. */

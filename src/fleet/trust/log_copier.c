@@ -393,6 +393,18 @@ static void copy_last_lines(const struct machine *m)
     ledger_deinit(&run.ledger);
 }
 
+/* Whether this server lacks a policy that only other servers may have, or is busy fetching it. */
+static bool lacks_policy(struct err *e)
+{
+    cleanup_fleet struct fleet task;
+    cleanup_ledger struct ledger l;
+
+    fleet_init(&task);
+    ledger_init(&l, &task.a);
+    const int r = fleet_load_member(&task, ROLE_SERVER, e) ?: ledger_update(&task, &l, e);
+    return r == ERR_NOT_FOUND || r == ERR_IN_USE;
+}
+
 int log_copier_before_removal(struct fleet *f, const struct machine *m, struct err *e)
 {
     if (!f->roster.settings.trusted || m->removing)
@@ -402,6 +414,9 @@ int log_copier_before_removal(struct fleet *f, const struct machine *m, struct e
         return err_say(e, ERR_UNAVAILABLE,
                        "%s is still fetching the copies of the logs from the other servers",
                        f->self.name);
+    if (m->role == ROLE_SERVER && lacks_policy(e))
+        return err_wrap(e, ERR_UNAVAILABLE, "%s may still need the policies that %s has",
+                        f->self.name, m->name);
     return 0;
 }
 

@@ -50,10 +50,22 @@ static int read_part(struct fleet *f, const char *path, int64_t from, struct jso
     return 0;
 }
 
+static int serve_policy(struct fleet *f, const char *name, struct json **ret, struct err *e)
+{
+    const char *text = "";
+    const int r = fleet_read_file(f, text_fmt(&f->a, COPIES_DIR "/policies/%s", name), &text, e);
+
+    *ret = text_object(&f->a, "text", text, NULL);
+    return r == -ENOENT || r == ERR_MALFORMED ? 0 : r;
+}
+
 int log_peer_serve(struct fleet *f, const struct json *body, struct json **ret, struct err *e)
 {
     const char *id = text_member(&f->a, body, "machine"), *file = text_member(&f->a, body, "file");
+    const char *policy = text_member(&f->a, body, "policy");
 
+    if (ledger_is_policy_name(policy))
+        return serve_policy(f, policy, ret, e);
     if (!ledger_is_id(id) || (*file && !is_segment_name(file)))
         return err_say(e, ERR_USAGE, "expected the ID of a log, and perhaps one of its files");
     *ret = json_obj(&f->a);
@@ -61,6 +73,18 @@ int log_peer_serve(struct fleet *f, const struct json *body, struct json **ret, 
         return describe(f, id, *ret, e);
     return read_part(f, text_fmt(&f->a, "%s/%s", log_copy_dir(&f->a, COPIES_DIR, id), file),
                      json_get_i64(body, "from", 0), *ret, e);
+}
+
+int log_peer_get_policy(struct fleet *f, const struct machine *server, const char *name,
+                        const char **ret, struct err *e)
+{
+    struct json *response = NULL;
+    const int r =
+        api_call_large(f, server, LOG_PEER_ROUTE, text_object(&f->a, "policy", name, NULL),
+                       API_NAMED_TIMEOUT_MS, &response, e);
+
+    *ret = text_member(&f->a, response, "text");
+    return r;
 }
 
 struct fetch {

@@ -11,11 +11,16 @@
 #include "fleet/trust/ledger.h"
 
 /* A request with a `machine` gets that copy's `record`, and its `files` with their sizes. With a
- * `file` and an offset `from`, it gets up to LOG_PART_BYTES as `data`. */
+ * `file` and an offset `from`, it gets up to LOG_PART_BYTES as `data`. A request with the file name
+ * of a `policy` gets its `text`, which is empty if the server lacks it. */
 #define LOG_PEER_ROUTE "/v1/audit/copy"
 
 /* Responds to LOG_PEER_ROUTE. Returns 0, ERR_USAGE or a negated errno. */
 int log_peer_serve(struct fleet *f, const struct json *body, struct json **ret, struct err *e);
+
+/* Gives a server's text of the policy with that file name, unverified. Fails as api_call does. */
+int log_peer_get_policy(struct fleet *f, const struct machine *server, const char *name,
+                        const char **ret, struct err *e);
 
 struct log_peers {
     struct arena *a;
