@@ -147,8 +147,11 @@ def test_a_deleted_release_and_acknowledgement_still_explain_the_past(site: Site
 def test_a_full_disk_and_a_sealed_vault_lose_nothing(site: Site) -> None:
     a, w = site.a, site.w
     count = "stead etcdctl get --prefix /stead/trust/ledger/ | grep -c '\"kind\":\"policy\"'"
+    audit(a)
     policies = int(a.sh(count))
-    a.sh(f"""systemctl stop stead-fleet; cp -a /{COPIES} /saved; mount -t tmpfs -o size=450m,mode=755 none /{COPIES}
+    # After a failure, a copy is due at each run, so the test need not wait for five minutes.
+    a.sh(f"""systemctl stop stead-fleet; sed -i 's/"failure":"/&earlier/' /{COPIES}/machines/w.*/record.json
+             cp -a /{COPIES} /saved; mount -t tmpfs -o size=450m,mode=755 none /{COPIES}
              cp -a /saved/. /{COPIES}; fallocate -l $(df -B1 --output=avail /{COPIES} | tail -1) /{COPIES}/filler
              systemctl start stead-fleet""")
     w.sh(f"stead rkt log record --source=full /a={'ab' * 32}")
