@@ -176,6 +176,7 @@ def test_a_rollout_follows_the_list_in_a_fleet_that_is_not_trusted(signers: dict
 
         store(a.root, {"plain": EMPTY_POLICY.encode()})
         assert "expect --new-firmware' on w" in a.sh("stead trust collect plain --new-firmware a,w 2>&1", status=2)
+        assert "cannot be announced for a" in a.sh("stead trust collect plain --new-firmware a 2>&1", status=2)
 
         set_level(0)
         assert "raise the fleet's level" in refusal(a, apply("true"))

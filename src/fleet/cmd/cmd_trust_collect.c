@@ -122,14 +122,17 @@ static int announce_firmware(struct fleet *f, struct tpm_policy *p, const struct
                            "the workers of this fleet do not get its policy: type 'stead update "
                            "expect --new-firmware' on %s",
                            *name);
+        if (!text_array_has(names, *name))
+            all[n++] = (struct tpm_policy_firmware){*name, next_boot_firmware_end_s(o->within_ns)};
+        json_add(names, json_cstr(&f->a, *name));
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct machine *m = roster_find_name(&f->roster, all[i].machine);
         struct json *response = NULL;
         const int r = api_call(f, m, NEXT_BOOT_COUNTER_ROUTE, NULL, API_TIMEOUT_MS, &response, e);
         if (r < 0)
-            return err_wrap(e, r, "new firmware cannot be announced for %s", *name);
-        if (!text_array_has(names, *name))
-            all[n++] = (struct tpm_policy_firmware){*name, next_boot_firmware_end_s(o->within_ns),
-                                                    json_get_i64(response, "counter", 0)};
-        json_add(names, json_cstr(&f->a, *name));
+            return err_wrap(e, r, "new firmware cannot be announced for %s", m->name);
+        all[i].counter = json_get_i64(response, "counter", 0);
     }
     for (size_t i = 0; i < p->n_new_firmware; i++) {
         const struct tpm_policy_firmware *old = &p->new_firmware[i];
