@@ -14,7 +14,8 @@ static const struct {
          "repair' on a server. 'stead doctor' tries again at once."},
     [PROBE_NAME] =
         {"a pod's look-up of a name",
-         "Its firewall must accept port 53 from pods. 'stead firewall' prints the rules."},
+         "If skydns does not respond, its firewall must accept port 53 from pods, and 'stead "
+         "firewall' prints the rules. Otherwise read 'journalctl -u stead-skydns' there."},
     [PROBE_PACKET] =
         {"a pod's connection to another machine",
          "Both firewalls must let pods and flannel through. 'stead firewall' prints the rules."},

@@ -4,6 +4,8 @@
 #include "fleet/backup/backup_key.h"
 #include "fleet/backup/offsite.h"
 #include "fleet/client/etcd.h"
+#include "fleet/cluster/access.h"
+#include "fleet/cluster/canary.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/core/level.h"
 #include "fleet/core/verdict.h"
@@ -49,6 +51,22 @@ static bool knows_level(const struct fleet *parent, const struct machine *m, FIL
     return !why;
 }
 
+/* Stores the secret and the name for which the probes ask at the newest level. They must exist
+ * before a machine learns of that level, or its probes would fail. A failure does not hold the
+ * level back, because the agents try again, and `stead status` reports what is still missing. */
+static void store_canaries(struct fleet *f)
+{
+    const int64_t level = f->roster.settings.level;
+    struct err ignored = {0};
+
+    f->roster.settings.level = LEVEL_NEWEST;
+    (void)canary_store_name(f, &ignored);
+    /* A server of an older fleet may still have to take the right to write the secret. */
+    if (access_restore_vault(f, &ignored) == 0)
+        (void)canary_store_secret(f, &ignored);
+    f->roster.settings.level = level;
+}
+
 struct raising {
     bool dry_run;
     FILE *out;
@@ -77,7 +95,10 @@ static int try_raise(struct fleet *f, void *raising, struct err *e)
                 f->roster.settings.level);
         return 0;
     }
-    return how->dry_run ? 0 : registry_put_settings(f, &s, e) ?: registry_refresh(f, NULL, e);
+    if (how->dry_run)
+        return 0;
+    store_canaries(f);
+    return registry_put_settings(f, &s, e) ?: registry_refresh(f, NULL, e);
 }
 
 int level_raise(struct fleet *f, bool dry_run, FILE *out, struct err *e)
