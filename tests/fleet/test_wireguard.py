@@ -18,7 +18,8 @@ def test_a_machine_that_cannot_switch_stops_the_command_before_any_change():
     with Machines() as machines:
         a, w = machines.boot_all("a", "w")
         if lacks("wireguard"):
-            assert "lacks the module wireguard" in refusal(a, "stead init --wireguard")
+            said = refusal(a, "stead init --wireguard")
+            assert "lacks the module wireguard" in said and "Debian's kernels" in said
         assert "needs flannel" in refusal(a, "stead init --wireguard --services skydns")
         Fleet(a, "--services flannel").join("worker", w)
         a.sh("""nft 'add table inet own; add chain inet own in { type filter hook input priority 0; policy drop; }'

@@ -41,9 +41,13 @@ int wireguard_check_kernel(struct err *e)
     cleanup_close int fd = nl_open(NETLINK_GENERIC);
     const int r = get_family(fd, &(uint16_t){0});
 
+    if (r == -ENOENT)
+        return err_say(e, ERR_CONFIG,
+                       "flannel needs WireGuard, but this kernel lacks the module wireguard. Boot "
+                       "one of Debian's kernels, which all have it. In a container, type 'modprobe "
+                       "wireguard' on the host");
     if (r < 0)
-        return err_say(e, ERR_CONFIG, "flannel needs WireGuard: %s",
-                       r == -ENOENT ? "this kernel lacks the module wireguard" : err_text(r));
+        return err_say(e, ERR_CONFIG, "flannel needs WireGuard: %s", err_text(r));
     return 0;
 }
 
