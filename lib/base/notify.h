@@ -13,7 +13,8 @@
  * socket ("/path" or "@name"); another negated errno when it could not be sent. Does not wait. Any
  * thread may call. */
 int notify_send(const char *state);
-/* The same for servers: what could not be sent is a warning in the log, and no more. */
+/* The same for servers: what could not be sent is a warning in the log, and no more. It waits for a
+ * busy service manager only with NOTIFY_READY and MAINPID=. */
 void notify_tell(const char *state);
 /* Shows a problem in the status line of `systemctl status`, or with NULL clears that line. Sends
  * only changes. One thread may call. */
