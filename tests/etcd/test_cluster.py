@@ -306,7 +306,7 @@ def test_who_is_far_behind_gets_the_store_itself():
         away.start()
         c.wait_equal()
         assert "applied snapshot" in away.fresh_log()
-        assert f"attached keys([leased])" in c.ctl(away)("lease", "timetolive", lease, "--keys")
+        assert "attached keys([leased])" in c.ctl(away)("lease", "timetolive", lease, "--keys")
         late = c.join(args=args)
         c.wait_equal()
         late.restart()
