@@ -1,6 +1,13 @@
 #include "fleet/core/fleet_limits.h"
 #include "fleet/trust/secure_boot.h"
 
+static bool is_among(const uint8_t *const *values, const uint8_t *pcr)
+{
+    while (*values && memcmp(*values, pcr, SHA256_BYTES) != 0)
+        values++;
+    return *values != NULL;
+}
+
 static void plan(struct arena *a, const struct tpm_eventlog *log, struct slice lists)
 {
     const struct tpm_eventlog sent = secure_boot_log_read(a, secure_boot_log_json(a, log));
@@ -10,9 +17,14 @@ static void plan(struct arena *a, const struct tpm_eventlog *log, struct slice l
     uint8_t pcr[DIGEST_MAX];
 
     tpm_eventlog_replay(log, TPM_BANK_SHA256, PCR_SECURE_BOOT, pcr);
-    if (secure_boot_read(&sent, pcr, &present, NULL) == 0 &&
-        secure_boot_plan(a, &present, &updates, steps, NULL) == 0)
-        secure_boot_add_plan(a, &policy, steps);
+    if (secure_boot_read(&sent, pcr, &present, NULL) < 0 ||
+        secure_boot_plan(a, &present, &updates, steps, NULL) < 0)
+        return;
+    secure_boot_add_plan(a, &policy, steps);
+    /* A machine must be able to boot after any part of the updates. */
+    const uint8_t *const *sealed = secure_boot_follow(a, &policy, present.pcr);
+    for (size_t i = 0; i < SECURE_BOOT_STEPS; i++)
+        assert(is_among(sealed, steps[i].pcr));
 }
 
 /* The input is an update, and optionally "@@" and an event log. */
