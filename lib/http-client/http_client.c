@@ -299,7 +299,9 @@ static void tick(struct http_conn *c)
     const struct http_ask *ask = &call->ask;
     const char *what = "nothing more came";
     uint32_t max = ask->silence_ms;
-    if (!open)
+    if (!open && c->state == CLIENT_OPEN)
+        what = "no connection", max = MAX(ask->connect_ms, ask->handshake_ms);
+    else if (!open)
         what = "no connection", max = ask->connect_ms;
     else if (!call->answered && sending)
         what = "the server took nothing", max = ask->send_ms;

@@ -58,6 +58,10 @@ struct http_ask {
     uint32_t send_ms;    /* for a pause in which the server reads none of the request */
     uint32_t head_ms;    /* for the wait between the last byte sent and the response's headers */
     uint32_t silence_ms; /* for a pause between pieces of the response's body */
+    /* If this is more than connect_ms, it replaces that limit once the server has accepted the
+     * connection. A slow TLS handshake then succeeds, and a server that is off is still left soon.
+     */
+    uint32_t handshake_ms;
     /* Each callback may be NULL. on_head gets the status and headers. The piece of the body that
      * on_piece gets is valid only during the call. */
     void (*on_head)(struct http_call *c, const struct http1_answer *a);

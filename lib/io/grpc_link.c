@@ -10,6 +10,9 @@
 #define TICK_MS     500
 #define KEEPALIVE_S 30 /* TCP's own, for connections without pings */
 #define READ_BYTES  (64u * 1024)
+/* On an overloaded machine every handshake can take longer than DIAL_NS. So the limit doubles after
+ * each round in which one has timed out, up to this value. A frozen server costs that much. */
+#define DIAL_MAX_NS (4 * DIAL_NS)
 
 struct link_conn {
     struct grpc_link *link;
@@ -34,6 +37,8 @@ struct grpc_link {
     struct link_conn *present; /* NULL between two */
     size_t at, address;        /* which endpoint, and which of its addresses */
     uint64_t tls_failed_ns;    /* 0 once a connection has been ready */
+    uint64_t dial_ns;          /* the present limit, from DIAL_NS to DIAL_MAX_NS */
+    bool handshake_timed_out;  /* in this round */
     uv_timer_t dial, tick;
     uv_idle_t flush;
     unsigned pending; /* its handles and connections */
@@ -101,6 +106,10 @@ static void retire(struct link_conn *c, const char *why)
     c->until_ns = now_ns(l) + DRAIN_NS;
     l->address = !c->ready && c->more_addresses ? l->address + 1 : 0;
     bool new_round = !l->address && advance(l);
+    if (new_round && l->handshake_timed_out) {
+        l->dial_ns = MIN(2 * l->dial_ns, DIAL_MAX_NS);
+        l->handshake_timed_out = false;
+    }
     if (!l->closed)
         uv_timer_start(&l->dial, on_dial, new_round ? PAUSE_MS : 0, 0);
 }
@@ -182,6 +191,8 @@ static void take_plain(struct link_conn *c, struct slice in)
     } else if (!c->ready && l->present == c) {
         c->ready = true;
         l->tls_failed_ns = 0;
+        l->dial_ns = DIAL_NS;
+        l->handshake_timed_out = false;
         c->until_ns = UINT64_MAX;
         l->conf.on_change(l->conf.ctx, c->to, NULL);
     }
@@ -240,6 +251,7 @@ static void begin_grpc(struct link_conn *c, int status)
     if (conf.tls)
         c->tls = tls_conn_new(l->conf.tls, l->conf.server_name ?: c->to->host);
     c->grpc = grpc_client_new(&conf, now_ns(l));
+    c->until_ns += l->dial_ns - DIAL_NS; /* Only a server that has accepted gets more time. */
     grpc_client_set_output_hook(c->grpc, flush_soon, l);
     conn_flush(c);
 }
@@ -313,7 +325,10 @@ static void on_tick(uv_timer_t *t)
         struct link_conn *c = container_of(it, struct link_conn, node);
         if (c->ready && !c->closed)
             grpc_client_tick(c->grpc, now_ns(l));
-        if (now_ns(l) >= c->until_ns || (c->grpc && grpc_client_done(c->grpc)))
+        const bool late = now_ns(l) >= c->until_ns;
+        if (late && c == l->present && c->grpc && !c->ready)
+            l->handshake_timed_out = true;
+        if (late || (c->grpc && grpc_client_done(c->grpc)))
             conn_close(c, "the server does not answer in time");
         conn_flush(c);
     }
@@ -328,6 +343,7 @@ struct grpc_link *grpc_link_new(const struct grpc_link_conf *conf)
     assert(conf->first < conf->nendpoints);
     l->conf = *conf;
     l->at = conf->first;
+    l->dial_ns = DIAL_NS;
     list_init(&l->conns);
     buf_init(&l->plain, SIZE_MAX); /* one read */
     uv_timer_init(conf->loop, &l->dial);

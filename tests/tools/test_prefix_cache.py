@@ -19,6 +19,7 @@ from harness.cluster import Cluster, eventually
 from harness.ctl import DEBIAN_ETCDCTL, our_etcdctl
 from harness.pki import Pki
 from harness.ports import free_port
+from harness.slow_start import SlowStart
 from harness.v2 import V2
 
 PROGRAM = pathlib.Path(our_etcdctl()).with_name("cache-prefix")
@@ -227,6 +228,12 @@ def test_a_frozen_member_is_left(cache):
             c.until("stale", follower.target)
             assert time.monotonic() - began < 5
             assert changes(c.until("current")) == ["put /p/a=1"]
+
+
+@pytest.mark.slow
+def test_a_server_whose_handshakes_are_all_slow_is_reached(server, cache):
+    with SlowStart(server.port) as relay:
+        assert changes(cache(relay.target).until("current")) == ["put /p/a=1"]
 
 
 PERMISSION = {"key": b"/p/", "range_end": prefix_end(b"/p/")}

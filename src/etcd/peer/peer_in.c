@@ -153,6 +153,7 @@ static void dial(struct stream_in *s)
         .headers = headers,
         .nheaders = peers_headers(m, NULL, NULL, headers),
         .connect_ms = peers_connect_ms(p),
+        .handshake_ms = PEER_HANDSHAKE_MS,
         .head_ms = PEER_SILENCE_MS,
         .silence_ms = PEER_SILENCE_MS,
         .on_head = on_head,

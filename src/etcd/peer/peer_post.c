@@ -81,6 +81,7 @@ static void begin(struct post *o)
         .nheaders = peers_headers(m, "Content-Type", "application/protobuf", headers),
         .body = buf_slice(&o->body),
         .connect_ms = peers_connect_ms(m->peers),
+        .handshake_ms = PEER_HANDSHAKE_MS,
         .head_ms = POST_MS,
         .silence_ms = POST_MS,
         .on_head = on_head,

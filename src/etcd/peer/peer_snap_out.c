@@ -164,6 +164,7 @@ static void post(struct snap_out *s)
                                              .file = left ? fcntl(s->fd, F_DUPFD_CLOEXEC, 0) : -1,
                                              .file_bytes = left,
                                              .connect_ms = peers_connect_ms(p),
+                                             .handshake_ms = PEER_HANDSHAKE_MS,
                                              .head_ms = TAKEN_MS,
                                              .on_head = on_head,
                                              .on_piece = on_piece,

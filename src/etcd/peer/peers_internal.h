@@ -21,7 +21,8 @@
 
 #define PEER_SILENCE_MS   5000 /* then a stream is dead, for either side: upstream's */
 #define PEER_HEARTBEAT_MS (PEER_SILENCE_MS / 3)
-#define PEER_REDIAL_MS    100 /* between two attempts at the same stream: upstream's */
+#define PEER_REDIAL_MS    100   /* between two attempts at the same stream: upstream's */
+#define PEER_HANDSHAKE_MS 10000 /* The limit for connecting with TLS, as in upstream. */
 #define PEER_WHY_MAX      200
 #define PEER_URLS_MAX     (16u * 1024) /* all URLs of a member as text: no more fits a field */
 #define PEER_ANSWER_MAX   80           /* bytes of a refusal that are kept for the log */

@@ -1,0 +1,30 @@
+"""Members on overloaded machines, which accept a connection at once and are slow to finish its handshake."""
+import pytest
+
+from harness.cluster import Cluster, Member
+from harness.slow_start import SlowStart
+
+
+class SlowMember(Member):
+    """The other members reach it only through a relay."""
+
+    peer_scheme = "https"
+    relay = None
+
+    @property
+    def peer_url(self):
+        return f"https://{self.relay.target}"
+
+    def command(self):
+        return [*super().command(), "--initial-advertise-peer-urls", self.peer_url]
+
+
+@pytest.mark.slow
+def test_members_whose_handshakes_are_all_slow_form_a_cluster():
+    with Cluster(0) as cluster:
+        a, b = cluster.members = [SlowMember(name=name, args=("--peer-auto-tls",)) for name in "ab"]
+        with SlowStart(a.peer_port) as a.relay, SlowStart(b.peer_port) as b.relay:
+            cluster.tell()
+            cluster.start().wait_leader()
+            a.api.Put(key=b"k", value=b"v")
+            assert b.api.Range(key=b"k").kvs[0].value == b"v"
