@@ -13,6 +13,7 @@ add_project_arguments(
   '-include', 'base/libc.h', '-include', 'base/banned.h', '-pthread',
   '-fno-strict-aliasing', '-fno-common', '-fstack-protector-strong',
   language: 'c')
+# With the last of these flags, gcc 12 miscompiles a rare form of initializer, which scripts/lint-padding finds.
 add_project_arguments(cc.get_supported_arguments(
   '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla', '-Wformat=2',
   '-Wcast-qual', '-Wpointer-arith', '-Wwrite-strings', '-Wimplicit-fallthrough', '-Wundef',

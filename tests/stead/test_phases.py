@@ -97,7 +97,8 @@ def test_a_phase_that_would_run_nothing_is_refused(name):
 @pytest.mark.parametrize("phase", ["phase lint verb_lint", "run_named linters"])
 def test_linters_that_lack_the_history_are_skipped_and_have_not_passed(tmp_path, phase):
     done = in_dev(f"""REPORTS=$1; export GIT_DIR=$1/git; git init -q
-        build_for_lint() {{ :; }}; for name in banned arrows size docs web ruby; do eval "scripts/lint-$name() {{ :; }}"; done
+        build_for_lint() {{ :; }}; build_plain() {{ :; }}
+        for name in banned arrows size docs web ruby padding; do eval "scripts/lint-$name() {{ :; }}"; done
         {phase} || true""", tmp_path)
     assert "skipped: lint-new: this clone lacks commit" in done.stderr and (tmp_path / "skipped-phases").exists()
 
