@@ -92,6 +92,27 @@ def test_a_read_tells_what_became_of_an_unconfirmed_write(etcd, join):
         assert anywhere([node], "GET", "kv/a").data == seen
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("arrives", [True, False])
+def test_an_unconfirmed_rekey_returns_its_shares_with_a_warning(etcd, join, tmp_path, arrives):
+    with Relay(etcd.port) as relay:
+        node = join(relay.url, block={"request_timeout": "1s"})
+        node.client.must(node.client.write("sys/audit/file", type="file", options={"file_path": str(tmp_path / "audit.log")}))
+        nonce = node.client.write("sys/rekey/init", secret_shares=1, secret_threshold=1).json["nonce"]
+        (relay.responses if arrives else relay.requests).clear()
+        done = subprocess.run([program("vault"), "operator", "rekey", f"-nonce={nonce}", "-"], input=node.keys[0],
+                              env={"VAULT_ADDR": node.url}, capture_output=True, text=True, check=False, timeout=60)
+        assert done.returncode == 2 and "Key 1: " in done.stdout and "has not confirmed the rekey" in done.stderr, done
+        assert f"Operation nonce: {nonce} WARNING!" in done.stdout and "rekeyed with" not in done.stdout
+        new = done.stdout.split("Key 1: ")[1].split()[0]
+        assert new not in node.log + (tmp_path / "audit.log").read_text()
+        node.kill()
+        if arrives:
+            node.keys = [new]
+        end_lease_of_lock(etcd)
+        active(join())
+
+
 def test_a_node_without_room_for_its_copy_hands_over_and_redirects(join):
     first, second = join(), join()
     resource.prlimit(first.process.pid, resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))

@@ -115,11 +115,18 @@ def test_only_one_of_several_initializations_counts(new_node):
 
 
 def test_standbys_follow_rotation_and_rekey(join):
+    def shares_id(node):
+        return node.client.read("sys/health", check_states="true").json["shares_id"]
+
     first, second = join(), join()
     for _ in range(2):
+        before = shares_id(first)
         put(first, "sys/rotate")
+        assert shares_id(first) == before
         nonce = first.client.write("sys/rekey/init", secret_shares=1, secret_threshold=1).json["nonce"]
         first.keys = first.client.write("sys/rekey/update", key=first.keys[0], nonce=nonce).json["keys"]
+        until(lambda: shares_id(second) == shares_id(first))
+        assert shares_id(first) != before
     put(first, "kv/a", x=1)
     first.stop()
     assert active(second).client.read("kv/a").data == {"x": 1}

@@ -194,6 +194,18 @@ static void print_new_keys(struct cli *c, const struct json *done)
     cli_say(c, "\nOperation nonce: %s", cli_str(c, json_get_str(done, "nonce")));
 }
 
+/* The server warns if it cannot tell whether the new keys are in force. The command then fails, so
+ * that no script discards the old ones. */
+static int finish_unconfirmed(struct cli *c, const struct json *done)
+{
+    if (c->format == CLI_TABLE)
+        print_new_keys(c, done);
+    else
+        (void)output_data(c, done);
+    output_warnings(c, &(struct api_secret){.warnings = json_get(done, "warnings")});
+    return 2;
+}
+
 static int rekey_finish(struct cli *c, const struct json *before, const struct json *done)
 {
     int64_t n = json_get_i64(before, "n", 0), t = json_get_i64(before, "t", 0);
@@ -278,6 +290,9 @@ static int rekey_provide(struct cli *c, const char *arg)
         return api_fail(c, r, "Error posting unseal key");
     if (!json_get_bool(after, "complete", false))
         return rekey_status(c, c->f.verify);
+    const struct json *warnings = json_get(after, "warnings");
+    if (warnings && warnings->first)
+        return finish_unconfirmed(c, after);
     if (!c->f.verify)
         return rekey_finish(c, before, after);
     cli_say(c, "%s",

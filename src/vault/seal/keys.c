@@ -183,6 +183,17 @@ static struct slice hex_text(struct arena *a, struct slice bytes)
     return slice_of(text, 2 * bytes.n);
 }
 
+struct slice seal_shares_id(struct request *rq)
+{
+    uint8_t hash[SHA256_BYTES];
+    struct slice wrapped;
+
+    if (store_get(rq->root.txn, ROOT_PATH, &wrapped) < 0)
+        return SLICE_EMPTY;
+    sha256(wrapped, hash);
+    return hex_text(rq->arena, slice_of(hash, sizeof(hash)));
+}
+
 /* The message with plain for the i-th key. */
 static int encrypt_nth(struct request *rq, struct pgp *p, const struct pgp_list *pgp, size_t i,
                        struct slice plain, struct slice *ret)

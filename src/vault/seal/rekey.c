@@ -10,6 +10,7 @@
  * With an auto seal there are two such attempts, both authorized by recovery shares. One replaces
  * the recovery key and its shares. The other replaces the root key and gives out no shares.
  */
+#include "base/log.h"
 #include "crypto/digest.h"
 #include "crypto/locked.h"
 #include "vault/seal/seal_internal.h"
@@ -17,6 +18,9 @@
 #define REKEY_STARTED   "rekey already in progress"
 #define NEEDS_AUTO_SEAL 1 /* An update goes on in write_wrapped_root. */
 #define KEY_MISSING     "'key' must be specified in request body as JSON"
+#define UNCONFIRMED                                                                                \
+    "The storage has not confirmed the rekey, so either the old or the new key shares are valid. " \
+    "Keep both sets until you have tried them."
 
 void rekey_forget(struct rekey *k)
 {
@@ -396,6 +400,23 @@ int rekey_update(struct request *rq)
     int r = rekey_with_share(rq, update);
 
     return r == NEEDS_AUTO_SEAL ? write_wrapped_root(rq) : r;
+}
+
+bool seal_warn_of_unconfirmed_rekey(struct request *rq)
+{
+    const struct json *keys = json_get(rq->resp.data, "keys");
+
+    if (!rq->route || rq->route->write != rekey_update || !keys || !keys->n ||
+        json_get_bool(rq->resp.data, "verification_required", false))
+        return false;
+    log_error("seal", "the storage has not confirmed a rekey: keep the old and the new key shares",
+              LOG_STR("request_id", rq->id));
+    out_strs(rq, "warnings", &SLICE_LIT(UNCONFIRMED), 1);
+    /* Vault's CLI drops the warnings of this response. It prints the nonce, which has no further
+     * use. */
+    const struct slice nonce = json_get_str(rq->resp.data, "nonce");
+    out_fmt(rq, "nonce", "%.*s WARNING! " UNCONFIRMED, SLICE_ARG(nonce));
+    return true;
 }
 
 int rekey_recovery(struct request *rq)

@@ -34,6 +34,12 @@ int seal_configure(struct seal *s, const struct seal_conf *enabled,
 bool seal_is_automatic(const struct seal *s);
 /* Whether this process has replaced the unseal keys, so that copies of them are of no use. */
 bool seal_was_rekeyed(const struct seal *s);
+/* Returns a public name for the stored unseal keys, which each rekey changes and which is the same
+ * on all nodes. It is empty if the storage cannot be read. */
+struct slice seal_shares_id(struct request *rq);
+/* Call this if the request's commit was not confirmed. If its response has new shares that may be
+ * in force, it adds a warning and returns true. The response must then be sent all the same. */
+bool seal_warn_of_unconfirmed_rekey(struct request *rq);
 /* The type of the auto seal; NULL if there is none, or two for a migration. */
 const char *seal_only_type(const struct seal *s);
 /* Whether an auto seal is configured, so that shares are recovery keys. */

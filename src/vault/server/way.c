@@ -27,6 +27,7 @@
 #include "vault/server/priority.h"
 #include "vault/server/standby.h"
 #include "vault/store/metrics.h"
+#include "vault/store/store_log.h"
 #include "vault/sys/mounts.h"
 #include "vault/sys/quota.h"
 #include "vault/sys/sys.h"
@@ -586,6 +587,8 @@ static bool handle(struct request *rq, bool active)
     }
     /* Sealing is the last resort on a full storage, even if the token's use cannot be counted. */
     if (r == -ENOSPC && rq->seal_after)
+        r = 0;
+    if (r == STORE_UNCONFIRMED && seal_warn_of_unconfirmed_rekey(rq))
         r = 0;
     if (r == -ENOMEM && active)
         mounts_recover(rq);

@@ -123,6 +123,8 @@ static int health(struct request *rq)
         out_cstr(rq, "states_limit", limit);
     if (!sealed && req_bool(rq, "check_states") && seal_was_rekeyed(rq->vault->seal))
         out_bool(rq, "rekeyed", true);
+    if (!sealed && req_bool(rq, "check_states"))
+        out_str(rq, "shares_id", seal_shares_id(rq));
     health_of_storage(rq);
     const uint64_t overdue = lease_overdue(rq->vault);
     if (overdue)
