@@ -206,6 +206,18 @@ def alone() -> Iterator[Site]:
         yield Site(calendar=calendar, fleet=Fleet(a, "--services=none"), all=[a], a=a)
 
 
+def test_the_only_server_restores_its_own_user_in_etcd(alone: Site) -> None:
+    a = alone.a
+    a.sh("stead etcdctl put /shared/k kept; stead etcdctl user delete $(stead etcdctl user list | grep ^client.a.)")
+    assert "permission denied" in refusal(a, "stead etcdctl get /shared/k")
+    said = a.sh("stead repair 2>&1")
+    assert "a has its users in etcd again" in said and "Warning" not in said, said
+    assert a.sh("test ! -e /run/stead-fleet/etcd-root.pem && stead etcdctl get --print-value-only /shared/k") == "kept"
+    a.sh("stead etcdctl user revoke-role $(stead etcdctl user list | grep ^client.a.) root")
+    a.sh("stead repair && stead etcdctl user list")
+    wait_ready(a)
+
+
 def test_the_operators_rotation_does_not_use_the_ca_that_the_servers_have_made(alone: Site) -> None:
     switch_off_for(alone, 3650 - 300)
     alone.fleet.unseal(alone.a)

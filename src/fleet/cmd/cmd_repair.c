@@ -1,13 +1,19 @@
 #include "fleet/client/api.h"
+#include "fleet/client/etcd.h"
+#include "fleet/cluster/access.h"
 #include "fleet/cluster/registry.h"
 #include "fleet/cluster/upkeep.h"
 #include "fleet/cmd/command.h"
+#include "fleet/core/verdict.h"
 #include "fleet/machine/converge.h"
 #include "fleet/machine/guard.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
+#include "fleet/pki/cert.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
+
+#define ROOT_CERT_FILE RUN_DIR "/etcd-root.pem"
 
 struct options {
     bool dry_run;
@@ -63,14 +69,57 @@ static void take_newest_roster(struct fleet *f)
     }
 }
 
+static bool is_only_server(struct fleet *f)
+{
+    const struct machine *own = roster_find_key(&f->roster, f->self.key);
+
+    return own && !own->removing && !machine_is_suspended(own) &&
+           roster_count_servers(&f->roster) == 1;
+}
+
+/* The copy of the roster may be outdated, so etcd's own is checked too. */
+static int grant_own_users(struct fleet *f, struct err *e)
+{
+    const int r = registry_restore(f, e) ?: registry_refresh(f, NULL, e);
+
+    if (r < 0)
+        return r;
+    if (!is_only_server(f))
+        return err_say(e, ERR_PERMISSION_DENIED, "type 'stead repair' on another server");
+    return upkeep_restore_users(f, e)
+               ?: access_grant_etcd(f, roster_find_key(&f->roster, f->self.key), e);
+}
+
+/* The only server has nobody to restore its user in etcd, so it does that as etcd's user root. Any
+ * other server may have been shut out on purpose, and must not let itself in again. */
+static int restore_own_users(struct fleet *f, struct err *e)
+{
+    const char *pem = NULL;
+    int r =
+        cert_issue_etcd_root(f, &pem, e) ?: fleet_write_file(f, ROOT_CERT_FILE, pem, 0600, NULL, e);
+
+    if (r < 0)
+        return r;
+    etcd_disconnect(f);
+    f->etcd_cert = ROOT_CERT_FILE;
+    r = grant_own_users(f, e);
+    etcd_disconnect(f);
+    f->etcd_cert = NULL;
+    const int removed = fleet_remove_file(ROOT_CERT_FILE, r < 0 ? &(struct err){0} : e);
+    return r ?: removed;
+}
+
 /* The repair of this machine must not depend on etcd or vault, so a failure is only a warning. */
 static void restore_rights(struct fleet *f)
 {
     struct err e = {0};
+    int r = registry_refresh(f, NULL, &e);
 
-    if (registry_refresh(f, NULL, &e) == ERR_CONFIG)
+    if (r == ERR_CONFIG)
         take_newest_roster(f);
-    int r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
+    if (r == ERR_PERMISSION_DENIED && is_only_server(f) && restore_own_users(f, &e) < 0)
+        fprintf(stderr, "Warning: this server's user in etcd was not restored: %s\n", e.msg);
+    r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
     if (r == 0 && trust_restore_policy(f, &e) < 0)
         fprintf(stderr, "Warning: the trust policy was not put back: %s\n", e.msg);
     r = r ?: upkeep_restore_users(f, &e) ?: upkeep_restore_pod_network(f, &e);

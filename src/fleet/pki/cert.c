@@ -373,6 +373,26 @@ int cert_try(struct fleet *f, struct err *e)
     return 0;
 }
 
+int cert_issue_etcd_root(struct fleet *f, const char **ret_pem, struct err *e)
+{
+    const struct identity *id = identity_find("client");
+    const char *path = text_fmt(&f->a, VAULT_PKI "/issuer/%s/sign/%s", f->roster.settings.issuer,
+                                identity_pki_role(id));
+    struct json *keys = json_obj(&f->a), *csrs = json_obj(&f->a), *response = NULL;
+    int r = add_request(f, id, keys, csrs, e);
+    const struct json *body =
+        text_object(&f->a, "csr", text_member(&f->a, csrs, id->name), "common_name", "root",
+                    "exclude_cn_from_sans", "true", "ttl", "5m", NULL);
+
+    r = r ?: vault_call(f, "POST", path, body, &response, e);
+    if (r < 0)
+        return r;
+    *ret_pem =
+        text_fmt(&f->a, "%s\n%s", text_member(&f->a, json_get(response, "data"), "certificate"),
+                 text_member(&f->a, keys, id->name));
+    return 0;
+}
+
 static int request_other_names(struct fleet *f, struct json *keys, struct json *csrs, struct err *e)
 {
     int r = 0;

@@ -51,6 +51,9 @@ int cert_reload(struct fleet *f, const struct identity *id, struct err *e);
 /* Has this server's vault sign a key that is then thrown away, and verifies the certificate.
  * Returns 0, ERR_NOT_TRUSTED, or a failure of vault.h. */
 int cert_try(struct fleet *f, struct err *e);
+/* Has this server's vault sign a certificate for etcd's user root, which is valid for five minutes,
+ * and gives it with its key. Returns 0 or a failure of vault.h. */
+int cert_issue_etcd_root(struct fleet *f, const char **ret_pem, struct err *e);
 /* Returns ERR_CONFIG if a file of the operator's has a name that cert_remove_all removes. */
 int cert_check_room(struct fleet *f, struct err *e);
 /* Removes the files of all identities, MACHINE_FILE and those of the CAs. */

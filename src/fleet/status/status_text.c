@@ -95,7 +95,8 @@ const char *status_advice(const char *problem)
         {"cannot reach etcd: *permission denied",
          "A machine that is suspended or removed has no user in etcd. " IF_DELETED},
         {"*permission denied; 'stead status' on another server shows *",
-         "If it was neither, its user in etcd was deleted: type 'stead repair' on another server."},
+         "If it was neither, its user in etcd was deleted: type 'stead repair' on another server, "
+         "or here if this is the only one."},
         {"* serves stale data: *permission denied*", IF_DELETED},
         {"cannot reach *",
          "If the servers are healthy, check the firewall, and 'stead doctor' there."},
