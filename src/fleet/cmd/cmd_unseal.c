@@ -92,7 +92,7 @@ static int recover(struct fleet *f, void *unsealing, struct err *e)
      * have just unsealed a vault are the current ones, also after a rekey. */
     if (f->stage != STAGE_MEMBER)
         return u->opened ? vault_put_shares(f, u->shares, e) : 0;
-    return recover_fleet(f, &(struct recovery){get_shares, unsealing, u->opened > 0}, e);
+    return recover_fleet(f, &(struct recovery){get_shares, unsealing}, e);
 }
 
 /* With manual unsealing, a vault that does not serve yet is only a warning, because it may have to
@@ -167,7 +167,8 @@ const struct command command_unseal = {
     .help = "Asks for vault's unseal keys, and unseals it on all servers. Without a terminal, the "
             "keys are read from standard input, one on each line. Type this on a server.\n\n"
             "It also brings back a fleet whose certificates or certificate authority have expired, "
-            "and one whose authority, logins or stored unseal keys were deleted from vault.\n\n"
+            "and one whose authority, logins or stored unseal keys were deleted from vault. "
+            "After a rekey, it stores the new keys.\n\n"
             "The exit status is 1 if a server remains sealed or does not respond.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,
