@@ -113,6 +113,8 @@ def test_a_timer_runs_a_pod_with_a_secret_and_status_shows_drift(fleet):
     a.sh("stead apply /srv/site.pp --fleet --noop", status=2)
     assert re.search(r"apply +site, .* ago: 1 passed, 1 drifted \(w\)", a.sh("stead status", status=None))
     assert json.loads(a.sh("stead status --json", status=None))["applies"][-1]["machines"][1]["failing"] == ["File[/etc/motd]"]
+    a.sh("mv /srv/site.pp /srv/moved.pp; ! systemctl start stead-apply@site; systemctl reset-failed stead-apply@site")
+    assert a.sh("stead etcdctl get --prefix /stead/apply/reports/site/").count("journalctl -u stead-apply@site' on a") == 2
     w.sh("stead etcdctl get --prefix /stead/apply/ 2>&1 | grep 'permission denied'")
     for image, state in ("/srv/none.aci", "fetch the image"), ("example.com/web", "stays up"):
         assert w.sh("systemctl is-active rkt-pod@shop") == "active"

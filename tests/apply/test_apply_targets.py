@@ -184,6 +184,20 @@ class TestWithPuppet:
         assert "Syntax error" in Ctl(fresh)("get", key)
         assert "kept" in Ctl(fresh)("get", "/stead/apply-hosts/exports/site/a")
 
+    @pytest.mark.parametrize("mistake", ["--hiera_config gone.yaml", "--facts gone.json", "--profile broken.rb", ""])
+    def test_a_timer_that_cannot_start_replaces_the_stored_report(self, apply, fresh, mistake):
+        """Without another mistake, it fails because no resource has the tag any more."""
+        apply.env["STEAD_CLIENT_SETTINGS"] = str(apply.write("client.env", f"ETCD_ENDPOINTS={fresh.url}\n"))
+        apply.write("broken.rb", "describe (")
+        flags = "--certname a --storeconfigs --tags web"
+        apply.manifest("file { '~/a': content => a, tag => web }", flags)
+        for unit in "", "nightly":
+            apply.env |= {"STEAD_APPLY_UNIT": unit} if unit else {}
+            apply.manifest("file { '~/a': content => a }", f"{flags} {mistake}", status=1)
+            stored = Ctl(fresh)("get", "--prefix", "/stead/apply-hosts/reports/")
+            assert ("did not start: see 'journalctl -u stead-apply@nightly'" if unit else '"changed":1') in stored
+        assert '"changed"' not in stored
+
     def test_nodes_collect_what_others_have_exported(self, apply, hosts, fresh):
         apply.env["STEAD_CLIENT_SETTINGS"] = str(apply.write("client.env", f"ETCD_ENDPOINTS={fresh.url}\n"))
         text = """define member($port) { file { "~/$title": content => "$port" } }

@@ -10,12 +10,13 @@ module Stead
         Log.open
         return Stead.write_file('-', "stead-apply #{VERSION}\n") || 0 if flags['version']
 
+        @command_line = [words, flags]
+        @reports = []
         @options = Options.check(words, flags)
         roster = Stead.roster if @options['fleet']
         @waiting = Options.machines(@options, targets, roster)
         @total = @waiting.size
         @store = Store.new(@options, roster) if @options['name'] && (roster || @options['storeconfigs'])
-        @reports = []
         raise Failure, 'the profile has a mistake' if @options['profile'] && stead_check('check', []).first != 0
 
         compiles = @options['manifest'] || @options['execute']
@@ -23,6 +24,7 @@ module Stead
         @options['validate'] ? 0 : next_batch
       rescue Failure, FileError => e
         Log.write('err', e.message)
+        store_failed_start if @reports.empty?
         Reporter::ERROR
       end
 
@@ -77,6 +79,18 @@ module Stead
       # A manifest that cannot be loaded fails on every machine. Otherwise `stead status` would go on showing the last run as passed.
       def store_failure(message)
         attempt('store the reports') { @store.save(@waiting.map { |machine| add_report(machine, { 'error' => message }) }) }
+      end
+
+      # Nobody watches a timer, so its earlier reports must not go on counting as passed. A mistake that is typed by hand changes none.
+      def store_failed_start
+        unit = ENV['STEAD_APPLY_UNIT'] or return
+        attempt('store the reports') do
+          options = Options.named(*@command_line)
+          next unless options['name'] && (options['fleet'] || options['storeconfigs'])
+
+          store = Store.new(options, options['fleet'] && Stead.roster)
+          store.fail_all("the run did not start: see 'journalctl -u stead-apply@#{unit}' on #{Options.host_name}")
+        end
       end
 
       def next_batch
@@ -138,6 +152,7 @@ module Stead
         Log.write('err', "the rollout has stopped before #{@waiting.map { |machine| machine['name'] }.join(', ')}") if @waiting.any?
         if tags_unknown?
           Log.write('err', "no resource has the tag #{@options['tags'].join(' or ')}")
+          store_failed_start
           code = Reporter::ERROR
         end
         @waiting.each { |machine| add_report(machine, { 'error' => 'the rollout has stopped before this target' }) }

@@ -30,12 +30,19 @@ module Stead
         end
 
         %w[manifest hiera_config config catalog].each { |flag| options[flag] &&= existing(options[flag]) }
-        %w[tags skip_tags].each { |flag| options[flag] = options[flag].map { |tag| checked_name(tag.strip.downcase, "--#{flag}") } }
         options['modulepath'] &&= options['modulepath'].split(':').reject(&:empty?).map { |path| File.expand_path(path) }
         options['modulepath']&.each { |path| Log.write('warning', "--modulepath: #{path} is no directory") unless File.directory?(path) }
         options['facts'] = options['facts'].inject({}) { |all, path| all.merge(Facts.parse(Stead.read_file(path), path)) }
         options['absent-facts'] = options['absent-facts'].map { |name| checked_fact(name.strip) }
-        options.merge({ 'name' => name_of(options), 'reporter' => options['reporter'].map { |text| reporter(text) } })
+        options['reporter'] = options['reporter'].map { |text| reporter(text) }
+        options.merge(named(words, flags).slice('name', 'tags', 'skip_tags'))
+      end
+
+      # Returns the options with the name and the tags under which reports are stored. It reads no file.
+      def named(words, flags)
+        options = flags.merge({ 'manifest' => words.first && File.expand_path(words.first) })
+        %w[tags skip_tags].each { |flag| options[flag] = options[flag].map { |tag| checked_name(tag.strip.downcase, "--#{flag}") } }
+        options.merge({ 'name' => name_of(options) })
       end
 
       # Returns the name and target of each machine.
@@ -53,6 +60,10 @@ module Stead
       # run.
       def label(options)
         [options['name'], *options['tags'].sort, *options['skip_tags'].sort.map { |tag| "not-#{tag}" }].join('.')
+      end
+
+      def host_name
+        Stead.read_file('/proc/sys/kernel/hostname').strip
       end
 
       private
@@ -97,7 +108,7 @@ module Stead
       # The name comes from the address, which ssh verifies, and never from what a remote host says of itself.
       def node_of(target)
         scheme, rest = target.split('://', 2)
-        return Stead.read_file('/proc/sys/kernel/hostname').strip if scheme == 'local'
+        return host_name if scheme == 'local'
         return File.basename(File.expand_path(rest)) if scheme == 'dir'
         return rest.tr('/', '.') unless scheme == 'ssh'
 

@@ -40,6 +40,12 @@ module Stead
       Stead.etcd_put(items)
     end
 
+    # Replaces each report that is stored under this name with an error.
+    def fail_all(message)
+      nodes = Stead.etcd_list(@reports).keys.select { |node| @keys.nil? || @keys.key?(node) }
+      save(nodes.map { |node| { 'node' => node, 'time_s' => Time.now.to_i, 'error' => message } }) if nodes.any?
+    end
+
     private
 
     def exports
