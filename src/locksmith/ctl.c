@@ -272,7 +272,8 @@ static const struct command commands[] = {
     {"send-need-reboot", "", "send a 'need reboot' signal over dbus.",
      "Send a fake 'need reboot' signal to test locksmithd\n\twithout a full update cycle via "
      "update "
-     "engine.",
+     "engine.\n\tA locksmithd that has a sentinel, as the package's has, ignores the signal.\n\t"
+     "Create the sentinel file instead.",
      run_send_need_reboot},
     {"serve", "[HOST:PORT]", "Serve the reboot locks to machines that speak FleetLock.",
      "Each group of FleetLock is a locksmith group, and \"default\" the default one.\n\tListens "
