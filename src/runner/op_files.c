@@ -8,6 +8,7 @@
 #include "runner/accounts.h"
 #include "runner/op.h"
 #include "runner/root.h"
+#include "runner/walk.h"
 
 static const char *const type_names[(S_IFMT >> 12) + 1] = {
     [S_IFREG >> 12] = "file",         [S_IFDIR >> 12] = "directory",
@@ -34,6 +35,21 @@ static int set_account_name(struct op_call *c, const char *member, enum account_
     return r == -ENOENT ? 0 : r;
 }
 
+/* Whether the path is resolved by walk.h. For other users than root, the kernel's rules suffice. */
+static bool checks_links(const struct op_call *c)
+{
+    return json_get_bool(c->request, "check_links", false) && geteuid() == 0 && root_is_live();
+}
+
+/* Returns a descriptor, or a negated errno with a message. */
+static int open_path(struct op_call *c, const char *path, int flags)
+{
+    if (checks_links(c))
+        return walk_open(path, flags, c->err);
+    const int fd = root_open(path, flags);
+    return fd < 0 ? err_set(c->err, fd, "%s", path) : fd;
+}
+
 int op_stat(struct op_call *c)
 {
     const char *path = NULL;
@@ -45,9 +61,11 @@ int op_stat(struct op_call *c)
     if (r < 0)
         return r;
     cleanup_close int fd =
-        root_open(path, O_PATH | (json_get_bool(c->request, "follow", true) ? 0 : O_NOFOLLOW));
-    if (fd < 0 || fstat(fd, &st) < 0)
-        return err_set(c->err, fd < 0 ? fd : -errno, "%s", path);
+        open_path(c, path, O_PATH | (json_get_bool(c->request, "follow", true) ? 0 : O_NOFOLLOW));
+    if (fd < 0)
+        return fd;
+    if (fstat(fd, &st) < 0)
+        return err_set(c->err, -errno, "%s", path);
     op_set_text(c, "type", slice_str(type_names[(st.st_mode & S_IFMT) >> 12] ?: "unknown"));
     op_set_number(c, "mode", st.st_mode & 07777);
     op_set_number(c, "uid", st.st_uid);
@@ -69,15 +87,33 @@ int op_stat(struct op_call *c)
                ?: set_account_name(c, "group", ACCOUNT_GROUP, st.st_gid);
 }
 
+/* Fails unless `real` names the open file. A link may have changed since that was opened. */
+static int check_same_file(int fd, const char *real)
+{
+    struct stat opened, named;
+
+    if (fstat(fd, &opened) < 0 || lstat(real, &named) < 0)
+        return -errno;
+    return opened.st_dev == named.st_dev && opened.st_ino == named.st_ino ? 0 : -ESTALE;
+}
+
 int op_realpath(struct op_call *c)
 {
     const char *path = NULL;
     char real[PATH_MAX];
+    cleanup_close int checked = -1;
     int r = op_member(c, "path", &path);
 
     if (r < 0)
         return r;
+    if (checks_links(c)) {
+        checked = walk_open(path, O_PATH, c->err);
+        if (checked < 0)
+            return checked;
+    }
     r = root_realpath(path, real);
+    if (r == 0 && checked >= 0)
+        r = check_same_file(checked, real);
     if (r < 0)
         return err_set(c->err, r, "%s", path);
     op_set_text(c, "path", slice_str(real));
@@ -91,7 +127,14 @@ int op_read(struct op_call *c)
 
     if (r < 0)
         return r;
-    r = root_read(path, c->body);
+    if (checks_links(c)) {
+        cleanup_close int fd = walk_open_file(path, c->err);
+        if (fd < 0)
+            return fd;
+        r = root_read_fd(fd, c->body);
+    } else {
+        r = root_read(path, c->body);
+    }
     return r < 0 ? root_fail_read(r, path, c->err) : 0;
 }
 

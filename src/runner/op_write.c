@@ -1,15 +1,15 @@
 /*
- * The operations that change files. None follows a symbolic link at the end of its path. A new file
- * or link is completed under the request's temporary name, and then renamed.
+ * The operations that change files. Each resolves its paths with walk.h, and none follows a
+ * symbolic link at the end of a path that it changes. A new file or link is completed under the
+ * request's temporary name, and then renamed.
  */
-#include <libgen.h>
 #include <sys/xattr.h>
 
 #include "base/file.h"
 #include "runner/command.h"
 #include "runner/message.h"
 #include "runner/op.h"
-#include "runner/root.h"
+#include "runner/walk.h"
 
 /* Linux's limit on the value of an extended attribute, and on the list of their names. */
 #define XATTR_MAX 65536
@@ -19,10 +19,11 @@
  * until it is complete, so that a runner which is killed leaves nothing. */
 static struct {
     int fd;
-    char *temporary; /* the name that the file has or will get, or NULL if no file is staged */
+    char *temporary;   /* the name that the file has or will get, or NULL if no file is staged */
+    struct walk entry; /* where that name is */
     bool is_named;
     int64_t size;
-} staged;
+} staged = {.entry.dir = -1};
 
 static int set_owner(const struct op_call *c, int fd)
 {
@@ -44,20 +45,40 @@ static int set_attributes(const struct op_call *c, int fd)
     return set_owner(c, fd) ?: mode >= 0 && fchmod(fd, mode & 07777) < 0 ? -errno : 0;
 }
 
-static int set_attributes_at(const struct op_call *c, const char *path)
+/* A link's owner decides whether root follows it. So a user's link gets another owner only if the
+ * request has its text, and not because the user has just put it in the place of something else. */
+static int check_link_handover(const struct op_call *c, int fd)
+{
+    char text[PATH_MAX];
+    struct stat st;
+
+    if (fstat(fd, &st) < 0)
+        return -errno;
+    const bool keeps_owner = json_get_i64(c->request, "uid", st.st_uid) == st.st_uid;
+    if (!S_ISLNK(st.st_mode) || st.st_uid == 0 || keeps_owner)
+        return 0;
+    const ssize_t n = readlinkat(fd, "", text, sizeof text);
+    if (n < 0)
+        return -errno;
+    return slice_eq(slice_of(text, (size_t)n), json_get_str(c->request, "link")) ? 0 : -ESTALE;
+}
+
+static int set_attributes_at(const struct op_call *c, const struct walk *w)
 {
     const int64_t mode = json_get_i64(c->request, "mode", -1);
-    cleanup_close int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
-    const int r = fd < 0 ? -errno : set_owner(c, fd);
+    cleanup_close int fd = openat(w->dir, w->name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
 
-    if (r < 0 || mode < 0 || fchmodat(AT_FDCWD, path, mode & 07777, AT_SYMLINK_NOFOLLOW) == 0)
+    if (fd < 0)
+        return -errno;
+    const int r = check_link_handover(c, fd) ?: set_owner(c, fd);
+    if (r < 0 || mode < 0 || fchmodat(w->dir, w->name, mode & 07777, AT_SYMLINK_NOFOLLOW) == 0)
         return r;
     if (errno != EOPNOTSUPP)
         return -errno;
     /* The C library needs /proc to change a mode without following links. An image may lack that,
      * so the file is opened instead. */
     cleanup_close int opened =
-        open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+        openat(w->dir, w->name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
     return opened < 0 ? -errno : set_attributes(c, opened);
 }
 
@@ -81,56 +102,81 @@ static int copy_xattrs(const char *path, int fd)
     return 0;
 }
 
-static int finish_file(struct op_call *c, const char *path, int fd)
+/* The calls for extended attributes take no directory, so it is made the working directory. */
+static int copy_xattrs_at(const struct walk *old, int fd)
 {
-    return copy_xattrs(path, fd) ?: set_attributes(c, fd) ?: fsync(fd) < 0 ? -errno : 0;
+    cleanup_close int previous = open(".", O_PATH | O_CLOEXEC);
+
+    if (previous < 0 || fchdir(old->dir) < 0)
+        return -errno;
+    const int r = copy_xattrs(old->name, fd);
+    if (fchdir(previous) < 0 && chdir("/") < 0)
+        abort();
+    return r;
 }
 
-static int make_file(struct op_call *c, const char *path, const char *temporary)
+static int finish_file(struct op_call *c, const struct walk *old, int fd)
 {
-    unlink(temporary); /* A runner that was killed may have left the temporary file behind. */
-    cleanup_close int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return copy_xattrs_at(old, fd) ?: set_attributes(c, fd) ?: fsync(fd) < 0 ? -errno : 0;
+}
+
+static void discard(const struct walk *temporary)
+{
+    (void)unlinkat(temporary->dir, temporary->name, 0);
+}
+
+static int make_file(struct op_call *c, const struct walk *old, const struct walk *temporary)
+{
+    discard(temporary); /* A runner that was killed may have left the temporary file behind. */
+    cleanup_close int fd =
+        openat(temporary->dir, temporary->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
     if (fd < 0)
         return -errno;
-    return file_write_fd(fd, c->input) ?: finish_file(c, path, fd);
+    return file_write_fd(fd, c->input) ?: finish_file(c, old, fd);
 }
 
 /* It also runs at exit, for a client that has gone before the file was complete. */
 __attribute__((destructor)) static void staged_discard(void)
 {
-    if (!staged.temporary)
-        return;
-    if (staged.is_named)
-        unlink(staged.temporary);
-    close(staged.fd);
-    free(take_ptr(&staged.temporary));
+    if (staged.temporary) {
+        if (staged.is_named)
+            discard(&staged.entry);
+        close(staged.fd);
+        free(take_ptr(&staged.temporary));
+    }
+    walk_deinit(&staged.entry);
 }
 
-static int staged_begin(const char *temporary)
+static int staged_begin(const char *temporary, struct err *e)
 {
-    cleanup_free char *directory = xasprintf("%s", temporary);
+    struct walk *w = &staged.entry;
     int fd = -1;
 
     staged_discard();
-    unlink(temporary);
+    const int r = walk_path(temporary, false, w, e);
+    if (r < 0)
+        return r;
+    discard(w);
     /* Only a link in /proc can give a name to a file that has none. */
     if (access("/proc/self/fd", F_OK) == 0)
-        fd = open(dirname(directory), O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+        fd = openat(w->dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
     staged.is_named = fd < 0;
     if (staged.is_named)
-        fd = open(temporary, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+        fd = openat(w->dir, w->name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-        return -errno;
+        return err_set(e, -errno, "write %s", temporary);
     staged.fd = fd;
     staged.temporary = xasprintf("%s", temporary);
     staged.size = 0;
     return 0;
 }
 
-static bool staged_is(const char *temporary)
+/* Whether the staged file is the one that the request names. */
+static bool staged_is(const struct op_call *c)
 {
-    return staged.temporary && strcmp(staged.temporary, temporary) == 0;
+    return staged.temporary &&
+           slice_eq_str(json_get_str(c->request, "temporary"), staged.temporary);
 }
 
 static int staged_append(struct slice part)
@@ -150,16 +196,17 @@ static int staged_verify(const struct op_call *c)
     return slice_eq(slice_of(hex, sizeof hex), json_get_str(c->request, "sha256")) ? 0 : -EILSEQ;
 }
 
-static int make_from_staged(struct op_call *c, const char *path, const char *temporary)
+static int make_from_staged(struct op_call *c, const struct walk *old, const struct walk *temporary)
 {
-    if (!staged_is(temporary))
+    if (!staged_is(c))
         return -EINVAL;
     int r = staged_verify(c);
     if (r == 0 && !staged.is_named) {
         cleanup_free char *link = xasprintf("/proc/self/fd/%d", staged.fd);
-        r = linkat(AT_FDCWD, link, AT_FDCWD, temporary, AT_SYMLINK_FOLLOW) < 0 ? -errno : 0;
+        if (linkat(AT_FDCWD, link, temporary->dir, temporary->name, AT_SYMLINK_FOLLOW) < 0)
+            r = -errno;
     }
-    r = r ?: finish_file(c, path, staged.fd);
+    r = r ?: finish_file(c, old, staged.fd);
     /* The temporary file is kept, because the caller renames or removes it. */
     staged.is_named = false;
     staged_discard();
@@ -180,13 +227,17 @@ static int stage_copy(int from)
     }
 }
 
-static int make_link(struct op_call *c, const char *path, const char *temporary)
+static int make_link(struct op_call *c, const struct walk *old, const struct walk *temporary)
 {
     const char *link = NULL;
     const int r = op_member(c, "link", &link);
 
-    unlink(temporary);
-    return r ?: symlink(link, temporary) < 0 ? -errno : set_attributes_at(c, temporary);
+    if (r < 0)
+        return r;
+    discard(temporary);
+    if (symlinkat(link, temporary->dir, temporary->name) < 0)
+        return -errno;
+    return set_attributes_at(c, temporary);
 }
 
 static int validate(struct op_call *c)
@@ -205,27 +256,49 @@ static int validate(struct op_call *c)
     return -EBADMSG;
 }
 
-static int replace(struct op_call *c,
-                   int (*make)(struct op_call *c, const char *path, const char *temporary))
+/* Finds the entry that a member of the request names. */
+static int walk_member(struct op_call *c, const char *member, const char **ret_path,
+                       struct walk *ret)
 {
-    const char *path = "", *temporary = "";
-    int r = op_member(c, "path", &path) ?: op_member(c, "temporary", &temporary);
+    const int r = op_member(c, member, ret_path) ?: walk_path(*ret_path, false, ret, c->err);
 
-    if (r < 0)
+    assert(r < 0 || (r == 0 && ret->dir >= 0));
+    return r;
+}
+
+static int rename_durably(const struct walk *from, const struct walk *to)
+{
+    if (renameat(from->dir, from->name, to->dir, to->name) < 0)
+        return -errno;
+    return file_sync_dir(to->dir, ".");
+}
+
+static int replace(struct op_call *c, int (*make)(struct op_call *c, const struct walk *old,
+                                                  const struct walk *temporary))
+{
+    cleanup_walk struct walk old = WALK_INIT;
+    cleanup_walk struct walk temporary = WALK_INIT;
+    const char *path = "", *temporary_path = "";
+    int r = walk_member(c, "path", &path, &old)
+                ?: walk_member(c, "temporary", &temporary_path, &temporary);
+
+    if (r < 0) {
+        staged_discard();
         return r;
-    r = make(c, path, temporary);
+    }
+    r = make(c, &old, &temporary);
     if (r == -EILSEQ) {
-        unlink(temporary);
+        discard(&temporary);
         return err_say(c->err, r,
                        "%s is not replaced, because the checksum of the new content is wrong: its "
                        "source may have changed meanwhile",
                        path);
     }
     r = r < 0 ? err_set(c->err, r, "write %s", path) : validate(c);
-    if (r == 0 && (r = rename(temporary, path) < 0 ? -errno : file_sync_parent(AT_FDCWD, path)) < 0)
+    if (r == 0 && (r = rename_durably(&temporary, &old)) < 0)
         err_set(c->err, r, "replace %s", path);
     if (r < 0)
-        unlink(temporary);
+        discard(&temporary);
     return r;
 }
 
@@ -243,14 +316,14 @@ int op_stage(struct op_call *c)
     if (r < 0)
         return r;
     if (offset == 0)
-        r = staged_begin(temporary);
-    else if (!staged_is(temporary) || offset != staged.size)
-        r = -EINVAL;
-    r = r ?: staged_append(c->input);
-    if (r == 0)
-        return 0;
-    staged_discard();
-    return err_set(c->err, r, "write %s", temporary);
+        r = staged_begin(temporary, c->err);
+    else if (!staged_is(c) || offset != staged.size)
+        r = err_set(c->err, -EINVAL, "write %s", temporary);
+    if (r == 0 && (r = staged_append(c->input)) < 0)
+        err_set(c->err, r, "write %s", temporary);
+    if (r < 0)
+        staged_discard();
+    return r;
 }
 
 int op_copy_file(struct op_call *c)
@@ -260,11 +333,13 @@ int op_copy_file(struct op_call *c)
 
     if (r < 0)
         return r;
-    cleanup_close int fd = root_open_file(from);
+    cleanup_close int fd = walk_open_file(from, c->err);
     if (fd < 0)
-        return root_fail_read(fd, from, c->err);
-    r = staged_begin(temporary) ?: stage_copy(fd);
-    r = r < 0 ? err_set(c->err, r, "copy %s to %s", from, temporary) : replace(c, make_from_staged);
+        return fd;
+    r = staged_begin(temporary, c->err);
+    if (r == 0 && (r = stage_copy(fd)) < 0)
+        err_set(c->err, r, "copy %s to %s", from, temporary);
+    r = r ?: replace(c, make_from_staged);
     staged_discard();
     return r;
 }
@@ -274,34 +349,48 @@ int op_symlink(struct op_call *c)
     return replace(c, make_link);
 }
 
+static int change_attributes(struct op_call *c, const struct walk *w, const char *path)
+{
+    const int r = set_attributes_at(c, w);
+
+    return r < 0 ? err_set(c->err, r, "set the owner or mode of %s", path) : 0;
+}
+
 int op_chattr(struct op_call *c)
 {
+    cleanup_walk struct walk w = WALK_INIT;
     const char *path = NULL;
-    int r = op_member(c, "path", &path);
 
-    if (r == 0 && (r = set_attributes_at(c, path)) < 0)
-        err_set(c->err, r, "set the owner or mode of %s", path);
-    return r;
+    return walk_member(c, "path", &path, &w) ?: change_attributes(c, &w, path);
 }
 
 int op_mkdir(struct op_call *c)
 {
+    cleanup_walk struct walk w = WALK_INIT;
     const char *path = NULL;
-    const int r = op_member(c, "path", &path);
+    const int r = walk_member(c, "path", &path, &w);
 
-    if (r == 0 && mkdir(path, json_get(c->request, "mode") ? 0700 : 0777) < 0)
+    if (r < 0)
+        return r;
+    if (mkdirat(w.dir, w.name, json_get(c->request, "mode") ? 0700 : 0777) < 0)
         return err_set(c->err, -errno, "make the directory %s", path);
-    return r ?: op_chattr(c);
+    return change_attributes(c, &w, path);
 }
 
 int op_remove(struct op_call *c)
 {
+    cleanup_walk struct walk w = WALK_INIT;
     const char *path = NULL;
-    const int r = op_member(c, "path", &path);
+    int r = walk_member(c, "path", &path, &w);
 
     if (r < 0)
-        return r;
-    if (json_get_bool(c->request, "recursive", false))
-        return file_remove_tree(AT_FDCWD, path, c->err);
-    return remove(path) < 0 && errno != ENOENT ? err_set(c->err, -errno, "remove %s", path) : 0;
+        return r == -ENOENT ? 0 : r;
+    if (json_get_bool(c->request, "recursive", false)) {
+        r = file_remove_tree(w.dir, w.name, c->err);
+        return r < 0 ? err_wrap(c->err, r, "%s", path) : 0;
+    }
+    r = unlinkat(w.dir, w.name, 0);
+    if (r < 0 && errno == EISDIR)
+        r = unlinkat(w.dir, w.name, AT_REMOVEDIR);
+    return r < 0 && errno != ENOENT ? err_set(c->err, -errno, "remove %s", path) : 0;
 }

@@ -56,7 +56,7 @@ int root_stat(const char *path, bool follow, struct stat *ret)
     return fstat(fd, ret) < 0 ? -errno : 0;
 }
 
-static int check_readable(const struct stat *st)
+int root_check_readable(const struct stat *st)
 {
     if (S_ISREG(st->st_mode) || (S_ISCHR(st->st_mode) && st->st_rdev == makedev(1, 3)))
         return 0;
@@ -66,14 +66,14 @@ static int check_readable(const struct stat *st)
 int root_open_file(const char *path)
 {
     struct stat st = {0};
-    int r = root_stat(path, true, &st) ?: check_readable(&st);
+    int r = root_stat(path, true, &st) ?: root_check_readable(&st);
 
     if (r < 0)
         return r;
     cleanup_close int fd = root_open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
     if (fd < 0)
         return fd;
-    r = fstat(fd, &st) < 0 ? -errno : check_readable(&st);
+    r = fstat(fd, &st) < 0 ? -errno : root_check_readable(&st);
     return r < 0 ? r : take_fd(&fd);
 }
 
@@ -106,12 +106,18 @@ int root_realpath(const char *path, char ret[PATH_MAX])
     return 0;
 }
 
+int root_read_fd(int fd, struct buf *out)
+{
+    const int r = file_read_fd(fd, out);
+
+    return r == -ENOBUFS ? -EFBIG : r;
+}
+
 int root_read(const char *path, struct buf *out)
 {
     cleanup_close int fd = root_open_file(path);
-    const int r = fd < 0 ? fd : file_read_fd(fd, out);
 
-    return r == -ENOBUFS ? -EFBIG : r;
+    return fd < 0 ? fd : root_read_fd(fd, out);
 }
 
 int root_fail_read(int r, const char *path, struct err *e)

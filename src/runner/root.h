@@ -3,6 +3,7 @@
  *
  * Every path is opened here. In an image the kernel resolves it as if that directory were "/", so
  * neither ".." nor a symbolic link leads out. Functions return 0 or a negated errno.
+ * Only on a live target, walk.h opens the paths whose links have to be checked.
  */
 #ifndef RUNNER_ROOT_H
 #define RUNNER_ROOT_H
@@ -22,10 +23,13 @@ int root_open(const char *path, int flags);
 /* Opens a regular file or /dev/null. A directory gives -EISDIR. Anything else gives -EINVAL without
  * being opened, because a pipe would block and a device may act on it. */
 int root_open_file(const char *path);
+/* Returns 0 for what root_open_file opens, and otherwise its error. */
+int root_check_readable(const struct stat *st);
 int root_stat(const char *path, bool follow, struct stat *ret);
 int root_realpath(const char *path, char ret[PATH_MAX]);
 /* Appends the whole file to `out`. It gives -EFBIG if that has no room. */
 int root_read(const char *path, struct buf *out);
+int root_read_fd(int fd, struct buf *out);
 /* Sets the error message for r, a result of root_open_file or root_read, and returns r. */
 int root_fail_read(int r, const char *path, struct err *e);
 /* Reads a file into the arena, with a NUL after it. A missing file is empty, with ret->p NULL. */

@@ -13,8 +13,8 @@ module Stead
 
       # Returns the content of a file on the target. A small file is read in one go, so files that keep changing, as in /proc, work too.
       def on_target(path)
-        size = Target.stat(path, true)&.fetch('size') || 0
-        size > PART_SIZE ? OnTarget.new(path, size) : Text.new(Target.call({ op: 'read', path: path })['body'])
+        size = Links.stat(path, true)&.fetch('size') || 0
+        size > PART_SIZE ? OnTarget.new(path, size) : Text.new(Target.call(Links.read_request(path))['body'])
       end
 
       # Sends the parts that the block gives for each offset. The runner replaces the file only if the whole has the checksum.
@@ -91,7 +91,7 @@ module Stead
       end
 
       def read
-        Target.call({ op: 'read', path: @path })['body']
+        Target.call(Links.read_request(@path))['body']
       end
 
       def write(request)

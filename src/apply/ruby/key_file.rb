@@ -67,7 +67,7 @@ module Stead
     def replace_without_group(text, mode)
       as_user do
         stat = Target.stat(@path, true)
-        Target.replace({ op: 'write', path: Target.realpath(@path), mode: mode_for(stat, mode) }, text) if stat
+        Target.replace({ op: 'write', path: Links.realpath(@path), mode: mode_for(stat, mode) }, text) if stat
       end
     end
 

@@ -70,7 +70,7 @@ module Stead
 
     OnTarget = Struct.new(:path, :follow) do
       def kind
-        Target.stat(path, follow)&.fetch('type')
+        Links.stat(path, follow)&.fetch('type')
       end
 
       def content
@@ -78,11 +78,11 @@ module Stead
       end
 
       def link
-        Target.stat(path)['link']
+        Links.stat(path)['link']
       end
 
       def permissions
-        Target.stat(path, follow).values_at('uid', 'gid', 'mode')
+        Links.stat(path, follow).values_at('uid', 'gid', 'mode')
       end
 
       def children

@@ -154,6 +154,13 @@ module Stead
         change(request.merge(temporary: temporary(request[:path])), body)
       end
 
+      def make_directories(path, mode = nil)
+        return if stat(path, true)
+
+        make_directories(File.dirname(path), mode)
+        change({ op: 'mkdir', path: path, mode: mode })
+      end
+
       def temporary(path)
         File.join(File.dirname(path), ".stead-#{Stead.sha256(path)[0, 16]}")
       end
@@ -176,9 +183,9 @@ module Stead
         result_of(call({ op: 'run', argv: argv.flatten, env: TOOL_ENV }))
       end
 
-      # Runs a tool of the system, which has to succeed.
-      def tool(argv, input = '')
-        result = run({ argv: argv.flatten.compact.map(&:to_s), env: TOOL_ENV, timeout_ms: TOOL_TIMEOUT_MS }, input)
+      # Runs a tool of the system, which has to succeed. `within` is its working directory, whose path must have no link.
+      def tool(argv, input = '', within = nil)
+        result = run({ argv: argv.flatten.compact.map(&:to_s), env: TOOL_ENV, timeout_ms: TOOL_TIMEOUT_MS, within: within }, input)
         raise Failure, "#{argv.first} exited with #{result.status}:\n#{result.output}" unless result.status.zero?
 
         result

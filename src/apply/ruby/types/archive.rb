@@ -103,7 +103,7 @@ module Stead
     def download
       require_parameters('source')
       content = Source.find([self['source']], true).first.content
-      Target.tool(['mkdir', '-p', File.dirname(name)]) unless Target.stat(File.dirname(name), true)
+      Target.make_directories(File.dirname(name))
       set_marker if self['extract']
       verify = checksum && "#{algorithm(checksum)}sum <#{Target.temporary(name).shellescape} | grep -q ^#{checksum}"
       content.write({ op: 'write', path: name, mode: 0o644, validate: verify })

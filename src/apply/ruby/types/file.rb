@@ -69,7 +69,7 @@ module Stead
     end
 
     def queries
-      [Target.stat_request(name)] + ((self['content'] || self['source']) && self['replace'] != false ? [Target.digest_request(name)] : [])
+      [Links.stat_request(name)] + ((self['content'] || self['source']) && self['replace'] != false ? [Target.digest_request(name)] : [])
     end
 
     def sync
@@ -84,8 +84,8 @@ module Stead
       @source = sources.first
       kind = @source&.kind || KINDS[self['ensure']] || (self['target'] && 'symlink') || (self['content'] && 'file')
       kind = 'symlink' if self['target'] && kind == 'present'
-      @path = self['links'] == 'follow' && !%w[absent symlink].include?(kind) ? Target.realpath(name) : name
-      @stat = Target.stat(@path)
+      @path = self['links'] == 'follow' && !%w[absent symlink].include?(kind) ? Links.realpath(name) : name
+      @stat = Links.stat(@path)
       current = @stat ? @stat['type'] : 'absent'
       kind = current if kind.nil? || (@stat && (kind == 'present' || self['replace'] == false))
       kind = current if current == 'directory' && kind != current && !removable?(kind, depth)
@@ -160,7 +160,7 @@ module Stead
         wanted = attributes(kind, nil) unless kind == 'absent'
         back_up
         remove(kind, wanted) if @stat
-        make_directories(Facts::VARDIR, 0o751) if File.dirname(@path) == Facts::VARDIR
+        Target.make_directories(Facts::VARDIR, 0o751) if File.dirname(@path) == Facts::VARDIR
         make(kind, wanted) if wanted
       end
     end
@@ -176,7 +176,13 @@ module Stead
       backup = backup_path('')
       raise Failure, 'a directory cannot go into a bucket: give backup a suffix, or false' if backup && !backup.start_with?("#{name}.")
 
-      backup ? Target.tool(['mv', '-T', @path, backup]) : Target.change({ op: 'remove', path: @path, recursive: true })
+      backup ? move_aside(backup.delete_prefix(name)) : Target.change({ op: 'remove', path: @path, recursive: true })
+    end
+
+    # This takes mv, because an overlay file system cannot rename a directory of a lower layer.
+    def move_aside(suffix)
+      entry = "./#{File.basename(@path)}"
+      Target.tool(['mv', '-T', entry, entry + suffix], '', Links.realpath(File.dirname(@path)))
     end
 
     def make(kind, wanted, path = @path)
@@ -220,14 +226,14 @@ module Stead
     end
 
     def chattr(wanted)
-      Target.change(wanted.merge(op: 'chattr', path: @path))
+      Target.change(wanted.merge(op: 'chattr', path: @path, link: @stat['link']))
     end
 
     def update_content(wanted)
       return if Target.query(Target.digest_request(@path))&.fetch('hex') == (self['checksum_value']&.downcase || content.sha256)
 
       if transaction.show_diff && self['show_diff'] != false && !sensitive && [@stat['size'], content.size].max <= Diff::SIZE_MAX
-        Log.write('notice', "#{ref}/content:\n#{Diff.of(Target.read(@path).to_s, content.read)}")
+        Log.write('notice', "#{ref}/content:\n#{Diff.of(Links.read(@path).to_s, content.read)}")
       end
       change('content', 'changed') do
         back_up
@@ -253,15 +259,8 @@ module Stead
 
       old = Content.on_target(@path)
       path = backup_path(old.sha256)
-      make_directories(File.dirname(path), 0o751)
+      Target.make_directories(File.dirname(path), 0o751)
       old.write({ op: 'write', path: path, mode: 0o600 })
-    end
-
-    def make_directories(path, mode)
-      return if Target.stat(path, true)
-
-      make_directories(File.dirname(path), mode)
-      Target.change({ op: 'mkdir', path: path, mode: mode })
     end
 
     def recurse(sources, depth)
@@ -271,7 +270,7 @@ module Stead
       present = self['recurse'] == 'true' && @stat && @stat['type'] == 'directory' ? Target.list(@path) : []
       entries = (present + offered.flat_map(&:keys)).uniq.grep_v(FileResource.glob(self['ignore'] || [])).sort
       entries.each_slice(Transaction::PREFETCH_MAX) do |some|
-        Target.prefetch(some.map { |entry| Target.stat_request(File.join(name, entry)) })
+        Target.prefetch(some.map { |entry| Links.stat_request(File.join(name, entry)) })
         some.each { |entry| sync_entry(File.join(name, entry), offered.filter_map { |children| children[entry] }, depth + 1) }
       end
     end
@@ -279,7 +278,7 @@ module Stead
     # Syncs one entry of a recursion, unless the path has a resource of its own, even one that this run does not apply. One entry's failure
     # does not keep the others from being synced.
     def sync_entry(path, sources, depth)
-      mounted = self['purge'] && Target.stat(path)&.key?('mount')
+      mounted = self['purge'] && Links.stat(path)&.key?('mount')
       return if catalog.find('File', path) || (mounted && sources.empty?)
 
       own = { 'path' => path, 'ensure' => sources.empty? && self['purge'] ? 'absent' : nil }

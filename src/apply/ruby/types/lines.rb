@@ -3,13 +3,13 @@ module Stead
   class Lines < Resource
     # Returns the lines without their line feeds, or nil if there is no such file.
     def self.read(path)
-      Target.read(path)&.split("\n", -1)&.tap { |lines| lines.pop if lines.last == '' }
+      Links.read(path)&.split("\n", -1)&.tap { |lines| lines.pop if lines.last == '' }
     end
 
     # Writes the lines. The file keeps its owner and its mode, and a link to it stays a link.
     def self.write(path, lines, mode = nil)
-      path = Target.realpath(path)
-      stat = Target.stat(path, true) || { 'mode' => 0o644 }
+      path = Links.realpath(path)
+      stat = Links.stat(path, true) || { 'mode' => 0o644 }
       request = { op: 'write', path: path, uid: stat['uid'], gid: stat['gid'], mode: mode || stat['mode'] }
       Target.replace(request, lines.map { |line| "#{line}\n" }.join)
     end
@@ -27,7 +27,6 @@ module Stead
     end
 
     def store(lines)
-      Links.check(path)
       Lines.write(path, lines)
     end
 

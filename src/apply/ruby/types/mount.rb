@@ -121,7 +121,7 @@ module Stead
         entry = parse(line)
         entry && (name.start_with?('/') || [nil, entry['device']].include?(self['device']))
       end
-      change('ensure', "removed from #{table}") { write_table(kept) } if kept != lines
+      change('ensure', "removed from #{table}") { Lines.write(table, kept) } if kept != lines
       kept != lines
     end
 
@@ -146,11 +146,6 @@ module Stead
     # options.
     def store(lines)
       journal.expect([self]) if @remounts_after_edit
-      write_table(lines)
-    end
-
-    def write_table(lines)
-      Links.check(table)
       Lines.write(table, lines)
     end
 

@@ -76,7 +76,6 @@ module Stead
     def store(before, after)
       return if after == before
 
-      Links.check(path)
       change('ensure', absent? ? "removed from #{path}" : "set in #{path}") { Lines.write(path, after) }
     end
 

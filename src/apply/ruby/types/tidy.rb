@@ -31,7 +31,7 @@ module Stead
 
     # Returns whether the path is gone.
     def visit(path, depth)
-      stat = Target.stat(path) or return true
+      stat = Links.stat(path) or return true
       return false if stat['mount'] && path != name
 
       if stat['type'] == 'directory'
