@@ -152,7 +152,7 @@ def test_the_advice_to_a_damaged_leader_repairs_its_cluster():
         assert new.api.Range(key=b"certificate").kvs[0].value == VALUE
 
 
-@pytest.mark.parametrize("name", ["member-1", "member-1-v2", "member-2"])
+@pytest.mark.parametrize("name", ["member-1", "member-1-v2", "member-1-users", "member-2", "member-2-quotas"])
 def test_the_data_of_earlier_releases_pass(new_server, name):
     server = new_server(args=["--data-check-interval=1ms"])
     shutil.unpack_archive(pathlib.Path(__file__).parent / f"stored/{name}.tar.xz", server.data_dir)

@@ -1,5 +1,6 @@
 """flanneld with --state-dir, on a host that boots while etcd is unreachable."""
 import json
+import pathlib
 import shutil
 
 import pytest
@@ -70,3 +71,13 @@ def test_a_state_that_is_not_the_hosts_is_not_used(lan, length, logged):
     reconnect(host.spawn("--state-dir", state.parent).logs(logged))
     assert host.logs("msg=ready").env["SUBNET"] != first.env["SUBNET"] and "using the saved lease" not in host.log
     first.reaches(host.overlay())
+
+
+def test_the_state_of_release_0_4_is_used(lan):
+    """It is that of the second host, which knew the subnet of the first."""
+    _, host = lan.host(), lan.host()
+    (host.dir / "state").mkdir()
+    shutil.copy(pathlib.Path(__file__).with_name("state-1.json"), host.dir / "state/state.json")
+    cut_off(host)
+    assert (start(host).env["SUBNET"], host.env["IPV6_SUBNET"]) == ("10.5.38.1/24", "fd00:5:0:1a::1/64")
+    until(lambda: host.routes() == {"10.5.49.0/24"})

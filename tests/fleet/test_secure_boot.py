@@ -4,9 +4,11 @@ ovmf/ has the event logs of a virtual machine with OVMF, from before and after i
 a release with the key that db has gained.
 """
 import base64
+import contextlib
 import dataclasses
 import hashlib
 import json
+import os
 import shutil
 import struct
 import subprocess
@@ -21,6 +23,7 @@ import test_disk
 from harness.fleet import Fleet, machines_with_tpms, refusal
 from harness.grub import measure, read_events
 from harness.releases import Signer, store
+from harness.ring import program
 from harness.swtpm import Swtpm
 from harness.wait import until
 
@@ -135,20 +138,26 @@ class Machine(test_disk.Machine):
         return str(done.stdout)
 
 
-@pytest.fixture
-def m(tmp_path: Path) -> Iterator[Machine]:
-    with Swtpm().start() as tpm:
-        machine = Machine(tmp_path, tpm, Signer(tmp_path))
+@contextlib.contextmanager
+def armed_machine(top: Path, chip: Path | None = None) -> Iterator[Machine]:
+    with Swtpm(chip).start() as tpm:
+        machine = Machine(top, tpm, Signer(top))
         try:
             machine.power_on("0", "a")
             machine.update("install", machine.release("1"))
-            machine.boot("1", "b")
-            machine.update("keep")
-            assert machine.opens(), machine.console
             yield machine
         finally:
             test_disk.tool("losetup", "--detach", machine.loop)
-            (tmp_path / "disk").unlink()
+            (top / "disk").unlink()
+
+
+@pytest.fixture
+def m(tmp_path: Path) -> Iterator[Machine]:
+    with armed_machine(tmp_path) as machine:
+        machine.boot("1", "b")
+        machine.update("keep")
+        assert machine.opens(), machine.console
+        yield machine
 
 
 @pytest.mark.parametrize("name, release", [("before", "1"), ("after", "1"), ("second-key", "1s")])
@@ -275,6 +284,30 @@ def test_a_wait_goes_on_through_other_sealings(m: Machine) -> None:
     m.update("expect", "--dbx", OVMF / "dbx1.auth")
     m.sync()
     assert "any firmware" in m.warning() and m.opens(version=b"2", more_keys=b"DMA")
+
+
+def test_a_stored_plan_of_format_1_goes_on(tmp_path: Path) -> None:
+    """The sample is like that in test_disk.py, and also has sealing.json. Its machine expects db.auth, and waits for new firmware."""
+    def check_planned_boots() -> None:
+        assert m.opens(variables={**BEFORE, "db": AFTER["db"]}), m.console
+        assert m.opens(variables=dict(BEFORE), version=b"2", more_keys=b"DMA"), m.console
+        assert m.opens(version=b"1", more_keys=b"") and m.key() == (sample / "recovery-key").read_text()
+
+    sample = tmp_path / "sample"
+    store(sample, {"clock": struct.pack("q", 1799216000)})  # The wait ends a day after this time.
+    test_disk.tool("tar", "-xf", Path(__file__).with_name("sealed-disk-planned-v1.tar.xz"), "-C", sample)
+    at_that_time = ("env", f"LD_PRELOAD={program('rkt-clock.so')}", f"STOPPED_CLOCK_FILE={sample}/clock",
+                    f"ASAN_OPTIONS={os.environ.get('ASAN_OPTIONS', '')}:verify_asan_link_order=0")
+    with armed_machine(tmp_path, sample / "tpm") as m:
+        m.header((sample / "data").read_bytes())
+        shutil.copy(sample / "sealing.json", m.top / "lib/stead-update")
+        check_planned_boots()
+        # The key is sealed again, for the boots that the record has.
+        for words in ("keep",), ("expect", "--dbx", OVMF / "dbx1.auth"):
+            done = m.run(*words, prefix=at_that_time)
+            assert done.returncode == 0, done.stdout
+        assert "until 2027-01-07T06:12:34Z" in done.stdout
+        check_planned_boots()
 
 
 def test_an_earlier_record_revives_neither_a_wait_nor_an_ended_release(m: Machine) -> None:

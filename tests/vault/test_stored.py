@@ -2,12 +2,18 @@
 import json
 import lzma
 import pathlib
+import subprocess
 import tarfile
 
 from harness.oidc_provider import Provider
+from harness.ring import program
 from harness.vault import VaultServer
+from harness.vault_nodes import Node, active
+from test_snapshot import put_back
 
 STORES = pathlib.Path(__file__).parent / "stores"
+# The unseal key and the root token of the throw-away vault that etcd-1 and snapshot-1 come from.
+KEY_0_3, TOKEN_0_3 = "8f06f2c9d46684cfc84e742cda8a33cdf71c8fd94c99ce204a893ce4a3dc7016", "hvs.6Ohj7cw9uaoOqf5By4tB9LpL"
 
 
 def start_on(server, name):
@@ -68,3 +74,46 @@ def test_a_raft_member_of_format_1_opens_whole(raft):
     node.start().unseal()
     assert [node.get(f"kv/k{i}") for i in range(5)] == [None] + [{"x": i} for i in range(1, 5)]
     assert node.get("kv/last") == {"x": "rotated"} and node.members() == {"n2": True}
+
+
+def restore_etcd(etcd, name, directory):
+    """Unpacks the sample into the directory, and starts etcd with the snapshot in it."""
+    subprocess.run(["tar", "-xf", STORES / f"{name}.tar.xz", "-C", directory], check=True)
+    subprocess.run([program("etcdutl"), "snapshot", "restore", directory / "etcd.db", "--data-dir", etcd.data_dir], check=True)
+    return etcd.start()
+
+
+def unseal_with(server, key, root_token):
+    server.keys, server.threshold, server.root_token = [key], 1, root_token
+    server.close_clients()
+    return server.unseal()
+
+
+def test_what_release_0_3_has_stored_in_etcd_opens_whole(new_server, tmp_path):
+    """After a rotation, one secret was overwritten and another was deleted."""
+    with Node(restore_etcd(new_server(), "etcd-1", tmp_path).url) as node:
+        c = active(unseal_with(node.start(), KEY_0_3, TOKEN_0_3)).client
+        assert c.must(c.list("kv"), 200).data["keys"] == ["a"] and c.read("kv/a").data == {"x": 2}
+        assert c.read("sys/key-status").data["term"] == 2
+        c.must(c.write("kv/b", x=3))
+
+
+def test_a_snapshot_of_release_0_3_is_restored(fresh):
+    """It was taken before that rotation. Only the second restore can verify the sealed checksums, because it has their key."""
+    snapshot = (STORES / "snapshot-1.tar.gz").read_bytes()
+    fresh.client.must(put_back(fresh.client, snapshot, "-force"), 204)
+    c = unseal_with(fresh, KEY_0_3, TOKEN_0_3).client
+    c.must(c.delete("kv/a"))
+    c.must(put_back(c, snapshot), 204)
+    assert [c.read(f"kv/{name}").data for name in ("a", "gone")] == [{"x": 1}, {"x": 0}]
+
+
+def test_a_pending_journal_of_format_1_takes_effect(new_server, tmp_path):
+    """The node revoked a token while etcd was full, and was killed. So only its file in state/ has the revocation."""
+    etcd = restore_etcd(new_server(), "etcd-journal-1", tmp_path)
+    assert not etcd.api.Range(key=b"/vault/state/last").kvs
+    with Node(etcd.url, env={"STATE_DIRECTORY": str(tmp_path / "state")}) as node:
+        unseal_with(node.start(), "53e6f93375c9e7f76f709c6e6f9f37b2fbc63bca04474707a0984ee295013c35", "hvs.fuoyz2vgJBr2Z9c0vwtGdbVh")
+        c = active(node).client
+        assert c.read("kv/a").data == {"x": 1}
+        assert c.read("kv/a", by="hvs.pUuEasW2DCIOIVNhI6rjIjCX").status == 403
