@@ -1,7 +1,9 @@
 """Stores as a server left them on disk: they open, with what they hold."""
 import json
 import lzma
+import os
 import pathlib
+import struct
 import subprocess
 import tarfile
 
@@ -37,9 +39,12 @@ def test_a_store_without_its_last_free_pages_opens():
         assert server.client.read("flat/more").data == {"n": 2}
 
 
-def test_a_store_of_format_1_opens_whole():
+def test_a_store_of_format_1_opens_whole(tmp_path):
     """Made by the first version that others may have: secrets, keys, policies, tokens and users."""
-    with VaultServer() as server:
+    (tmp_path / "clock").write_bytes(struct.pack("q", 1798100000))  # The stored token expires a month after this time.
+    env = dict(LD_PRELOAD=program("rkt-clock.so"), STOPPED_CLOCK_FILE=str(tmp_path / "clock"),
+               ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+    with VaultServer(env=env) as server:
         server.keys = ["537141ebdbf9482ad1fe5f53915e05546302667245df3b29c06648ef2be0d089"]
         server.threshold = 1
         server.root_token = "hvs.erFDcyLQupgosmm5KX4q6CfN"
