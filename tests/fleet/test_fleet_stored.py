@@ -90,8 +90,9 @@ def test_an_encrypted_backup_of_format_2_is_complete(tmp_path):
 
 def test_a_ledger_of_format_1_passes_the_audit(tmp_path):
     """The audit verifies the last policy's signature, which also covers its images, release keys and planned boots."""
-    for archive in HERE / "backup-v2.tar.xz", tmp_path / "logs.tar.gz":
-        subprocess.run(["tar", "-xf", archive, "-C", tmp_path], check=True)
+    store_encrypted_backup(tmp_path)
+    stead(tmp_path, "backup", "--verify", "backup.tar.enc", "--key-file", "backup.key", "--extract", "out")
+    subprocess.run(["tar", "-xf", "out/logs.tar.gz"], cwd=tmp_path, check=True)
     report = json.loads(stead(tmp_path, "trust", "audit", "--json", "--max-age=876000h", "."))
     assert report["passed"] and report["ledger"] == 8
     check_history(report)

@@ -52,7 +52,7 @@ static const struct opt table[] = {
     OPT_BOOL("without-quorum", struct options, without_quorum, .help = "save what this server has, although it cannot tell whether that is current"),
     OPT_STR("verify", struct options, verify, .arg = "FILE", .help = "make no backup, and check this one; it works on any machine, and needs room in $TMPDIR or /var/tmp"),
     OPT_STR("key-file", struct options, key_file, .arg = "FILE", .help = "for --verify: a file with the backup-key of an encrypted backup"),
-    OPT_STR("extract", struct options, extract, .arg = "DIR", .help = "for --verify: make this directory, and leave the snapshots in it"),
+    OPT_STR("extract", struct options, extract, .arg = "DIR", .help = "for --verify: make this directory, and leave the snapshots and logs in it"),
     OPT_END,
 };
 /* clang-format on */
@@ -101,6 +101,8 @@ static int verify_in(struct fleet *f, const struct options *o, const char *scrat
     if (r == 0 && m.roster.settings.storage == STORAGE_RAFT)
         r = archive_read_file(&f->a, path, key, ARCHIVE_VAULT, scratch, &m, e)
                 ?: snapshot_verify_vault(f, scratch, e);
+    if (r == 0 && m.has_logs && o->extract)
+        r = archive_read_file(&f->a, path, key, ARCHIVE_LOGS, scratch, &m, e);
     if (r < 0)
         return r;
     printf("%s is complete: the fleet %s at revision %" PRId64 ", saved by %s on %s\n", name,

@@ -205,8 +205,8 @@ static int explain_missing_copies(const char *dir, struct err *e)
             "this machine has no copies of the logs: type this on a server of a trusted "
             "fleet, with --refresh if it has just joined, or name a directory of copies");
     return err_say(e, ERR_NOT_FOUND,
-                   "%s has no members.json; the servers of a fleet from 'stead init --trusted' "
-                   "keep their copies in " COPIES_DIR,
+                   "%s has no members.json and no ledger; the servers of a fleet from 'stead init "
+                   "--trusted' keep their copies in " COPIES_DIR,
                    dir);
 }
 
