@@ -141,7 +141,8 @@ def test_a_dead_worker_is_removed_and_a_server_leaves(site: Site) -> None:
     site.w.destroy()
     assert "w has been removed" in a.sh("stead remove w")
     assert ".w." not in a.sh("stead etcdctl user list")
-    site.b.sh("stead leave; test -z $(ls /etc/stead/pki)")
+    site.b.sh("stead leave")
+    assert site.b.sh("find /etc/stead/pki /var/lib/stead-fleet -mindepth 1") == ""
     wait_ready(a)
     assert voters(a) == ["a"]
 

@@ -154,6 +154,7 @@ def test_a_server_leaves_and_is_restored(site):
     a, b = site.a, site.b
     b.sh(f"""test -e {SEALED_KEY}; stead leave; test ! -e {SEALED_KEY}; test ! -L /etc/rkt/trust-policy
              rm -r /etc/stead/trust; ! grep '^seal' /etc/stead/vault.hcl""")
+    assert b.sh("ls /var/lib/stead-fleet") == "logs"
     a.sh("stead backup; cp /var/backups/stead/*.tar /root/backup")
     (b.root / "root/backup").write_bytes((a.root / "root/backup").read_bytes())
     a.poweroff()

@@ -11,9 +11,6 @@
  * ALL_TRIED. */
 #define PROGRESS_FILE RUN_DIR "/settings-fetched"
 #define ALL_TRIED     "all"
-/* This file exists once the agent has looked for missed settings in any boot. Without it, a new
- * release has just started. */
-#define LOOKED_FILE STATE_DIR "/settings-fetched"
 /* This file has the machine's health report from before the present trial. */
 #define BEFORE_FILE RUN_DIR "/settings-baseline.json"
 #define TRIAL_S     120 /* as in `stead config set` */
@@ -64,9 +61,9 @@ int config_fetch_if_due(struct fleet *f, struct err *e)
 
     if (r == 0 ? strcmp(progress, ALL_TRIED) == 0 : r != -ENOENT)
         return r;
-    if (access(LOOKED_FILE, F_OK) < 0)
+    if (access(CONFIG_LOOKED_FILE, F_OK) < 0)
         return fleet_write_file(f, PROGRESS_FILE, ALL_TRIED, 0600, NULL, e)
-                   ?: fleet_write_file(f, LOOKED_FILE, "", 0600, NULL, e);
+                   ?: fleet_write_file(f, CONFIG_LOOKED_FILE, "", 0600, NULL, e);
     r = config_trial_serve(f, json_obj(&f->a), &state, e);
     if (r < 0)
         return r;

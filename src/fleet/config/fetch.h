@@ -11,6 +11,10 @@
 
 #include "fleet/fleet.h"
 
+/* This file exists once the agent has looked for missed settings in any boot. Without it, a new
+ * release has just started. */
+#define CONFIG_LOOKED_FILE STATE_DIR "/settings-fetched"
+
 /* A step of a round that has just read the roster. Returns 0, or a failure of trial.h or locks.h.
  */
 int config_fetch_if_due(struct fleet *f, struct err *e);

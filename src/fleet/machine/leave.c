@@ -4,6 +4,7 @@
 #include "fleet/backup/backup_timer.h"
 #include "fleet/balancer/balancer.h"
 #include "fleet/client/api.h"
+#include "fleet/config/fetch.h"
 #include "fleet/network/closed_firewall.h"
 #include "fleet/machine/auto_unseal.h"
 #include "fleet/machine/service.h"
@@ -13,6 +14,7 @@
 #include "fleet/status/apps.h"
 #include "fleet/status/baseline.h"
 #include "fleet/status/probe.h"
+#include "fleet/trust/time_floor.h"
 
 /* How long the check before leaving is retried. An election passes within this time, and a new
  * vault node becomes a voter. */
@@ -58,9 +60,9 @@ static int take_down(struct fleet *f, const void *service, struct err *e)
 
 int leave_forget(struct fleet *f, const void *ctx, struct err *e)
 {
-    static const char *const files[] = {BACKUP_RECORD_FILE, APPS_FILE,         BASELINE_FILE,
-                                        PORTS_FILE,         TEMPORARY_CA_FILE, SEAL_KEY_FILE,
-                                        AUTO_UNSEAL_FILE};
+    static const char *const files[] = {BACKUP_RECORD_FILE, APPS_FILE,          BASELINE_FILE,
+                                        PORTS_FILE,         TEMPORARY_CA_FILE,  SEAL_KEY_FILE,
+                                        AUTO_UNSEAL_FILE,   CONFIG_LOOKED_FILE, TIME_FLOOR_FILE};
     int r = balancer_end(f, e) ?: webhook_forget(e) ?: found_forget_keys(e);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)

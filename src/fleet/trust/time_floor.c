@@ -1,10 +1,8 @@
 #include "fleet/trust/time_floor.h"
 
-#define FLOOR_FILE STATE_DIR "/time-floor.json"
-
 int64_t time_floor_read(struct fleet *f)
 {
-    const struct json *record = fleet_read_record(f, FLOOR_FILE);
+    const struct json *record = fleet_read_record(f, TIME_FLOOR_FILE);
 
     if (!slice_eq_str(json_get_str(record, "policy"), f->roster.settings.trust.digest ?: ""))
         return 0;
@@ -27,5 +25,5 @@ int time_floor_step(struct fleet *f, uint64_t now_ms, uint64_t wait_ms, struct e
         return 0;
     struct json *record = text_object(&f->a, "policy", f->roster.settings.trust.digest, NULL);
     json_set_cstr(record, "time_s", json_i64(&f->a, passed_s));
-    return fleet_write_record(f, FLOOR_FILE, record, e);
+    return fleet_write_record(f, TIME_FLOOR_FILE, record, e);
 }

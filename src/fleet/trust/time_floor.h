@@ -9,6 +9,8 @@
 
 #include "fleet/fleet.h"
 
+#define TIME_FLOOR_FILE STATE_DIR "/time-floor.json"
+
 /* Returns the floor in seconds since 1970, or 0 if there is none for the fleet's policy. */
 int64_t time_floor_read(struct fleet *f);
 /* Raises the floor to a time that the clock has not been behind for wait_ms, so a brief jump ahead
