@@ -23,7 +23,7 @@
 static void try_ports(struct fleet *f, const char *address, const struct json *wanted,
                       bool is_demanded, struct json *open)
 {
-    unsigned ports[CONNECT_PORTS_MAX];
+    unsigned ports[CONNECT_PORTS_MAX] = {0};
     int errors[CONNECT_PORTS_MAX];
     size_t n = 0;
 
