@@ -137,11 +137,11 @@ def test_a_stock_image_gets_a_user_of_a_database_in_the_cluster_in_a_variable(si
     connect = f"""echo change-me | VAULT_TOKEN={site.fleet.root_token} \
         stead kubernetes database default/shop postgresql://owner@db.default.svc.cluster.local/shop"""
     a.until(connect)
-    assert site.fleet.vault(a, "read -field=default_ttl database/roles/default.shop") == "24h"
+    assert site.fleet.vault(a, "read -field=default_ttl database/roles/default.shop") == "86400"
     [example] = [text for text in blocks(ROOT / "docs/guides/kubernetes.md", "yaml") if "DATABASE_URL" in text]
     site.fleet.vault(a, "write database/roles/default.shop default_ttl=20s max_ttl=40s")
     a.sh(connect)
-    assert site.fleet.vault(a, "read -field=default_ttl database/roles/default.shop") == "20s"
+    assert site.fleet.vault(a, "read -field=default_ttl database/roles/default.shop") == "20"
     a.sh("stead kubectl create -f -", stdin="""
 apiVersion: v1
 kind: Pod

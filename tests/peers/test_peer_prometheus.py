@@ -64,7 +64,7 @@ CASES = {
                                   'skydns_skydns_dns_request_count_total{system="auth"}': "0+90x30|0+90x30"}),
     "VulcandStale": (5, {"vulcand_store_current": "0x30|0 0 1x30"}),
     "VulcandDegraded": (5, {'vulcand_readiness_problem{problem="failed-listener"}': "1x30|1 1 0x30"}),
-    "VulcandChildReplaced": (0, {"vulcand_child_restarts_total": "0 1x30|3x30"}),
+    "VulcandChildReplaced": (10, {"vulcand_child_restarts_total": "0x9 1x20|3x30"}),
     "VulcandBadHosts": (0, {"vulcand_bad_hosts": "1x30|0x30"}),
     "VulcandBackendDown": (1, {'vulcand_server_up{backend="web",server="a"}': "0x30|0x30",
                                'vulcand_server_up{backend="web",server="b"}': "0x30|1x30"}),
