@@ -202,7 +202,9 @@ static int mount_id(int fd, uint64_t *ret)
 {
     struct statx st;
 
-    if (statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &st) < 0 || !(st.stx_mask & STATX_MNT_ID))
+    /* QEMU's user mode passes on the kernel's mask, but gives 0 for every mount. */
+    if (statx(fd, "", AT_EMPTY_PATH, STATX_MNT_ID, &st) < 0 || !(st.stx_mask & STATX_MNT_ID) ||
+        st.stx_mnt_id == 0)
         return read_mount_id(fd, ret);
     *ret = st.stx_mnt_id;
     return 0;
