@@ -45,6 +45,8 @@ def test_an_ingress_does_not_reach_loopback(site: Site) -> None:
         site.a.sh(f"curl -fs localhost:{port}{path}; stead kubectl create ingress p{port} --rule='p{port}.test/*=local:{port}'")
         status = site.w.until(f"curl -so /dev/null -w %{{http_code}} -H Host:p{port}.test {site.a.address}{path} | grep -v 404")
         assert status in ("502", "503")
+    site.a.until("stead status | grep 'is refused: its address is loopback'")
+    site.a.sh("stead kubectl delete ingress p8182 p10248")
 
 
 def test_a_named_worker_serves_the_floating_addresses(site: Site) -> None:
@@ -99,9 +101,10 @@ def test_a_lost_claim_is_a_note_and_no_problem(site: Site) -> None:
 
 
 def test_a_vulcand_without_routes_gives_way(site: Site) -> None:
-    """It reaches the API server through the agent."""
+    """It reaches the API server through the agent, and would otherwise serve its copy of the routes."""
     site.a.sh("""systemctl kill -s STOP stead-fleet; trap 'systemctl kill -s CONT stead-fleet' EXIT
-        systemctl restart stead-vulcand; curl -f localhost:8182/v2/status; curl -i localhost:8182/v2/ready | grep ' 503'
+        systemctl stop stead-vulcand; rm /var/lib/stead-vulcand/kubernetes-copy
+        systemctl start stead-vulcand; curl -f localhost:8182/v2/status; curl -i localhost:8182/v2/ready | grep ' 503'
         ! ip address | grep 10.0.0.100""")
     site.a.until("curl -f localhost:8182/v2/ready")
 
