@@ -3,6 +3,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/core/cluster.h"
 #include "fleet/core/verdict.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/pki/temporary_ca.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
@@ -159,6 +160,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         failed += result < 0;
     }
     r = r ?: finish(f, &u, !failed, e);
+    /* This server's own copy has not unsealed vault, so the agent has to check it at once. */
+    if (u.opened)
+        (void)fleet_remove_file(AUTO_UNSEAL_DUE_FILE, NULL);
     return r ?: failed ? 1 : 0;
 }
 
