@@ -3,7 +3,8 @@ project('stead', 'c',
   version: run_command('sed', '-n', '1s/^stead (\\([0-9.]*\\).*/\\1/p', 'debian/changelog', check: true).stdout().strip(),
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu17', 'warning_level=3', 'buildtype=debugoptimized',
+  # This is C23, by the name that Debian 12's gcc and meson know.
+  default_options: ['c_std=gnu2x', 'warning_level=3', 'buildtype=debugoptimized',
                     'b_pie=true', 'b_lundef=false'])
 
 cc = meson.get_compiler('c')
@@ -21,6 +22,8 @@ add_project_arguments(cc.get_supported_arguments(
   '-ftrivial-auto-var-init=zero'), language: 'c')
 if cc.get_id() == 'gcc' # See scripts/compile. The few targets with flags of their own cannot use its header.
   add_project_arguments('-fpch-deps', '-Wno-invalid-pch', language: 'c')
+  # From version 15 on, {0} otherwise clears only the first member of a union.
+  add_project_arguments(cc.get_supported_arguments('-fzero-init-padding-bits=unions'), language: 'c')
 endif
 if get_option('b_sanitize') == 'none' and get_option('optimization') != '0'
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'c')

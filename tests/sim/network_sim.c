@@ -105,7 +105,7 @@ static void on_lost(struct life *l, struct event *e)
 {
     struct peers *p = peers_of(e->node);
 
-    p->conf.unreachable(p->conf.ctx, e->a);
+    p->conf.on_unreachable(p->conf.ctx, e->a);
 }
 
 static void on_letter(struct life *l, struct event *e)

@@ -105,7 +105,7 @@ void peers_on_soon(uv_timer_t *timer)
             if (!m->lost)
                 continue;
             m->lost = false;
-            p->conf.unreachable(p->conf.ctx, m->id);
+            p->conf.on_unreachable(p->conf.ctx, m->id);
             again = true;
             break;
         }

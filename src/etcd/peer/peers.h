@@ -39,7 +39,7 @@ struct peers_conf {
     /* A snapshot whose database lies whole and durable in the file path, which is the callee's
      * now; v2: the data within the message, valid during the call as m is. */
     void (*snapshot)(void *ctx, const struct raft_message *m, struct slice v2, const char *path);
-    void (*unreachable)(void *ctx, uint64_t id); /* something for this member is lost */
+    void (*on_unreachable)(void *ctx, uint64_t id); /* something for this member is lost */
     void (*snapshot_sent)(void *ctx, uint64_t id, bool ok);
     /* A member of our cluster that we dialled says so (peer_says_removed); may come several
      * times. */

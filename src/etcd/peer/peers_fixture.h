@@ -173,7 +173,7 @@ static inline void node_start_tls(struct rig *r, struct node *n, uint64_t id, ui
         .is_removed = is_removed,
         .message = on_message,
         .snapshot = on_snapshot,
-        .unreachable = on_unreachable,
+        .on_unreachable = on_unreachable,
         .snapshot_sent = on_snapshot_sent,
         .we_are_removed = on_we_are_removed,
         .ctx = n,

@@ -194,7 +194,7 @@ int server_peers_open(struct server *s, struct tls_context *tls, struct err *e)
                            .is_removed = is_removed,
                            .message = on_message,
                            .snapshot = on_snapshot,
-                           .unreachable = on_unreachable,
+                           .on_unreachable = on_unreachable,
                            .snapshot_sent = server_snapshot_sent,
                            .we_are_removed = on_we_are_removed,
                            .ctx = s};

@@ -31,7 +31,7 @@ static int get(struct fleet *f, unsigned port, const char *path, struct json **r
     return https_send(f, &rq, ret, e);
 }
 
-static int unreachable(const char *name, unsigned port, int code, struct err *e)
+static int fail_unreachable(const char *name, unsigned port, int code, struct err *e)
 {
     return err_say(e, code,
                    "stead-%s runs, but cannot be examined at http://" LOOPBACK ":%u (%s); let it "
@@ -95,7 +95,7 @@ int standalone_etcd(struct fleet *f, const char **ret_obstacle, struct err *e)
         return r ?: STANDALONE_STOPPED;
     r = connect_etcd(f, e) ?: examine_etcd(f, ret_obstacle, e);
     etcd_disconnect(f);
-    return r < 0 ? unreachable("etcd", PORT_ETCD, r, e) : r;
+    return r < 0 ? fail_unreachable("etcd", PORT_ETCD, r, e) : r;
 }
 
 int standalone_pod_network(struct fleet *f, const char **ret, struct err *e)
@@ -107,7 +107,7 @@ int standalone_pod_network(struct fleet *f, const char **ret, struct err *e)
     etcd_disconnect(f);
     *ret = NULL;
     if (r != 0)
-        return r == KV_ABSENT ? 0 : unreachable("etcd", PORT_ETCD, r, e);
+        return r == KV_ABSENT ? 0 : fail_unreachable("etcd", PORT_ETCD, r, e);
     const struct slice text = slice_str(text_copy(&f->a, key_entry_value(entry)));
     const struct json *network =
         json_parse_object(&f->a, text, &config, NULL) < 0 ? NULL : go_member(config, "Network");
@@ -169,7 +169,7 @@ int standalone_vault(struct fleet *f, struct err *e)
     if (r <= 0)
         return r ?: STANDALONE_STOPPED;
     r = fleet_retry(f, WAIT_S, examine_vault, NULL, e);
-    return r < 0 ? unreachable("vault", PORT_VAULT, r, e) : r;
+    return r < 0 ? fail_unreachable("vault", PORT_VAULT, r, e) : r;
 }
 
 static int refuse_data(int state, const char *name, const char *advice, struct err *e)
