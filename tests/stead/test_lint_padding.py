@@ -1,10 +1,12 @@
 """scripts/lint-padding finds the initializers that gcc 12 corrupts, and no others."""
 import json
 import pathlib
+import shutil
 import subprocess
 
 import pytest
 
+pytestmark = pytest.mark.skipif(not shutil.which("gcc-12"), reason="gcc-12 is not installed")
 SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "scripts" / "lint-padding"
 SOURCE = """struct padded { long a; char b; long c; };
 struct outer { %s };
