@@ -19,6 +19,7 @@ LANDING_PAD = re.compile(r"endbr64|bti\s+c|paciasp|hint\s+#0x(22|19)")
 # On amd64, a large stack frame is allocated page by page, and each page is touched.
 STACK_PROBES = [
     bytes.fromhex("4881ec00100000 48830c2400"),  # gcc: sub $0x1000,%rsp; orq $0,(%rsp)
+    bytes.fromhex("4881ec00100000 800c2400"),  # gcc 16: sub $0x1000,%rsp; orb $0,(%rsp)
     bytes.fromhex("4881ec00100000 48c7042400000000"),  # clang: sub $0x1000,%rsp; movq $0,(%rsp)
 ]
 
