@@ -101,6 +101,7 @@ def test_a_deleted_record_is_noticed_and_a_server_has_a_copy_of_its_own(site: Si
     site.a.sh("stead etcdctl del /stead/fleet/machines/c")
     site.a.until("stead status | grep 'voter c has no record'")
     assert "delete" not in site.a.sh("stead doctor", status=1).replace("Deleted", "")
+    site.c.until("stead doctor | grep 'the servers do not know this machine'")  # Each server's agent has to notice it.
     assert "type 'stead repair' here" in site.c.sh("stead doctor", status=1)
     assert "etcd has the record of c again" in site.c.sh("stead repair")
     wait_working(site)
