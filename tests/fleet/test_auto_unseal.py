@@ -45,11 +45,38 @@ def test_a_vault_that_the_operator_has_sealed_stays_sealed(server):
     wait_ready(server)
 
 
-def test_after_a_rekey_the_new_keys_are_needed_once(server):
-    nonce = json.loads(server.fleet.vault(server, "operator rekey -init -key-shares=3 -key-threshold=2 -format=json"))["nonce"]
-    for key in server.fleet.keys[:3]:
-        said = server.fleet.vault(server, f"operator rekey -nonce={nonce} -format=json -", stdin=key)
+def rekey(server, threshold):
+    """Returns the old keys."""
+    old = server.fleet.keys
+    begun = json.loads(server.fleet.vault(server, f"operator rekey -init -key-shares=3 -key-threshold={threshold} -format=json"))
+    for key in old[:begun["required"]]:
+        said = server.fleet.vault(server, f"operator rekey -nonce={begun['nonce']} -format=json -", stdin=key)
     server.fleet.keys = json.loads(said)["keys_base64"]
+    return old
+
+
+def test_after_a_rekey_the_new_keys_are_stored_without_a_restart(server):
+    process = server.sh("systemctl show -P InvocationID stead-vault")
+    for threshold in 2, 3:
+        old = rekey(server, threshold)
+        assert "has been rekeyed" in server.sh("stead status", status=1)
+        assert "has refused the keys" in server.sh("! stead unseal 2>&1", stdin="\n".join(old))
+        assert old[0] in server.fleet.vault(server, "read -field=keys stead/unseal")
+        assert "has the current unseal keys again" in server.fleet.unseal(server)
+        server.until(f"grep -F '{server.fleet.keys[0]}' {COPY} && stead status && stead ready --to-stop")
+    assert server.sh("systemctl show -P InvocationID stead-vault") == process
+    server.sh("systemctl restart stead-vault")
+    wait_ready(server)
+
+
+def test_keys_that_an_earlier_release_has_stored_are_checked_without_asking(server):
+    server.fleet.vault(server, "write stead/unseal -", stdin=json.dumps({"keys": server.fleet.keys[:3]}))
+    server.sh("stead unseal </dev/null")
+    assert server.fleet.vault(server, "read -field=shares_id stead/unseal")
+
+
+def test_after_a_rekey_the_new_keys_are_needed_once(server):
+    rekey(server, 2)
     assert "would stay sealed" in refusal(server, "stead ready --to-stop") and "has been rekeyed" in server.sh("stead status", status=1)
     server.sh("systemctl restart stead-vault")
     wait_problem(server, "is from before a rekey")

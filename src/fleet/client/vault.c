@@ -15,6 +15,8 @@
 #define PROBE_TIMEOUT_MS 1500
 #define SHARES_NAME      "unseal"
 #define SHARES_PATH      VAULT_STORE "/" SHARES_NAME
+/* This file has the last "shares_id" for which the stored unseal keys were found current. */
+#define RENEWED_FILE RUN_DIR "/shares-renewed"
 
 static int failure_of(struct fleet *f, const char *path, int status, const struct json *response,
                       struct err *e)
@@ -272,12 +274,65 @@ int vault_raft_members(struct fleet *f, struct members *ret, struct err *e)
     return 0;
 }
 
+/* Gives vault's name for the unseal keys that are in force, or "" if it has none. */
+static int read_shares_id(struct fleet *f, const char **ret, struct err *e)
+{
+    static const char path[] = "sys/health?standbyok=true&haunhealthycode=200&check_states=true";
+    struct json *health = NULL;
+    const int r = vault_call_anonymous(f, "GET", path, NULL, &health, e);
+
+    *ret = text_member(&f->a, health, "shares_id");
+    return r;
+}
+
+/* Returns 1 if the stored keys were stored under that name, 0, or a failure. */
+static int has_shares_of(struct fleet *f, const char *id, struct err *e)
+{
+    struct json *response = NULL;
+    const int r = vault_call(f, "GET", SHARES_PATH, NULL, &response, e);
+
+    if (r < 0)
+        return r == ERR_NOT_FOUND ? 0 : r;
+    return *id && slice_eq_str(json_get_str(json_get(response, "data"), "shares_id"), id);
+}
+
+int vault_has_current_shares(struct fleet *f, struct err *e)
+{
+    const char *id = "";
+
+    return read_shares_id(f, &id, e) ?: has_shares_of(f, id, e);
+}
+
+int vault_check_rekey(struct fleet *f, const struct json *health, struct err *e)
+{
+    const char *id = text_member(&f->a, health, "shares_id"), *renewed;
+
+    if (f->roster.settings.manual_unseal || !json_get_bool(health, "rekeyed", false))
+        return 0;
+    /* vault says "rekeyed" until it restarts. The file spares each report an audited read. */
+    if (*id && fleet_read_file(f, RENEWED_FILE, &renewed, NULL) == 0 && strcmp(renewed, id) == 0)
+        return 0;
+    const int r = has_shares_of(f, id, e);
+    if (r < 0)
+        return err_wrap(e, r, "check the stored unseal keys after a rekey");
+    if (r == 0)
+        return err_say(e, ERR_SEALED,
+                       "vault has been rekeyed, so the stored unseal keys no longer unseal it: "
+                       "type 'stead unseal' with the new keys");
+    (void)fleet_write_file(f, RENEWED_FILE, id, 0600, NULL, NULL);
+    return 0;
+}
+
 int vault_put_shares(struct fleet *f, const struct json *shares, struct err *e)
 {
-    struct json *body = json_obj(&f->a);
+    const char *id = "";
 
     if (f->roster.settings.manual_unseal)
         return 0;
+    const int r = read_shares_id(f, &id, e);
+    if (r < 0)
+        return r;
+    struct json *body = text_object(&f->a, "shares_id", id, NULL);
     json_set_cstr(body, "keys", json_clone(&f->a, shares));
     /* Removing this file makes the agent renew this server's own copy of the unseal keys at
      * once. */

@@ -59,19 +59,37 @@ static int restore_logins(struct fleet *f, const struct recovery *how, struct er
     return r ?: vault_log_in(f, e);
 }
 
-/* Stores the unseal keys in vault if it lacks them. With vault already unsealed, only generating a
- * root token can verify the keys. */
+/* Returns 0, ERR_USAGE if these are not the keys in force, or a failure. Having unsealed a vault is
+ * no proof, because a Raft node that has missed a rekey opens with the old keys. */
+static int prove_shares(struct fleet *f, const struct json *shares, struct err *e)
+{
+    return root_token_make(f, shares, e) ?: root_token_revoke(f, e);
+}
+
+/* Stores the operator's unseal keys in vault if it has none, or only those from before a rekey. */
 static int store_shares(struct fleet *f, const struct recovery *how, struct err *e)
 {
-    const struct json *shares = NULL;
-    int r = how->shares_are_right ? ERR_NOT_FOUND : vault_check_has_shares(f, e);
+    struct json *stored = NULL;
+    int r = f->roster.settings.manual_unseal ? 1 : vault_has_current_shares(f, e);
 
-    if (r != ERR_NOT_FOUND)
-        return r;
+    if (r != 0)
+        return MIN(r, 0);
+    r = vault_get_shares(f, &stored, e);
+    const bool has_none = r == ERR_PERMISSION_DENIED;
+    r = r ?: prove_shares(f, stored, e);
+    if (!has_none && r != ERR_USAGE)
+        return r ?: vault_put_shares(f, stored, e);
+    const struct json *shares = NULL;
     r = how->get_shares(f, how->ctx, &shares, e);
-    if (r == 0 && !how->shares_are_right)
-        r = root_token_make(f, shares, e) ?: root_token_revoke(f, e);
-    return r ?: vault_put_shares(f, shares, e);
+    if (r < 0)
+        return r;
+    r = prove_shares(f, shares, e);
+    if (r == ERR_USAGE)
+        return err_wrap(e, r, "vault has refused the keys, so they were not stored");
+    r = r ?: vault_put_shares(f, shares, e);
+    if (r == 0)
+        puts("vault has the current unseal keys again, with which the servers unseal each other.");
+    return r;
 }
 
 static int rotate(struct fleet *f, void *unused, struct err *e)

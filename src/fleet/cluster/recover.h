@@ -16,7 +16,6 @@ struct recovery {
     /* Gives the unseal keys, and asks for them the first time. */
     int (*get_shares)(struct fleet *f, void *ctx, const struct json **ret, struct err *e);
     void *ctx;
-    bool shares_are_right; /* The shares have just unsealed a vault. */
 };
 
 /* Repairs the fleet from a server whose vault is unsealed, and prints what it repairs. Returns 0 or

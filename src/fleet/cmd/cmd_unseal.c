@@ -3,6 +3,7 @@
 #include "fleet/cmd/command.h"
 #include "fleet/core/cluster.h"
 #include "fleet/core/verdict.h"
+#include "fleet/machine/auto_unseal.h"
 #include "fleet/pki/temporary_ca.h"
 #include "fleet/status/report.h"
 #include "fleet/trust/trust.h"
@@ -92,7 +93,7 @@ static int recover(struct fleet *f, void *unsealing, struct err *e)
      * have just unsealed a vault are the current ones, also after a rekey. */
     if (f->stage != STAGE_MEMBER)
         return u->opened ? vault_put_shares(f, u->shares, e) : 0;
-    return recover_fleet(f, &(struct recovery){get_shares, unsealing, u->opened > 0}, e);
+    return recover_fleet(f, &(struct recovery){get_shares, unsealing}, e);
 }
 
 /* With manual unsealing, a vault that does not serve yet is only a warning, because it may have to
@@ -159,6 +160,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         failed += result < 0;
     }
     r = r ?: finish(f, &u, !failed, e);
+    /* This server's own copy has not unsealed vault, so the agent has to check it at once. */
+    if (u.opened)
+        (void)fleet_remove_file(AUTO_UNSEAL_DUE_FILE, NULL);
     return r ?: failed ? 1 : 0;
 }
 
@@ -167,7 +171,8 @@ const struct command command_unseal = {
     .help = "Asks for vault's unseal keys, and unseals it on all servers. Without a terminal, the "
             "keys are read from standard input, one on each line. Type this on a server.\n\n"
             "It also brings back a fleet whose certificates or certificate authority have expired, "
-            "and one whose authority, logins or stored unseal keys were deleted from vault.\n\n"
+            "and one whose authority, logins or stored unseal keys were deleted from vault. "
+            "After a rekey, it stores the new keys.\n\n"
             "The exit status is 1 if a server remains sealed or does not respond.\n",
     COMMAND_OPTIONS(table, struct options),
     .run = run,

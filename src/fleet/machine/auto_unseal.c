@@ -122,12 +122,10 @@ int auto_unseal_check_copy(struct fleet *f, struct err *e)
 {
     struct json *health = NULL, *shares = NULL;
     const int r = vault_call_anonymous(f, "GET", "sys/health?check_states=true", NULL, &health, e)
-                      ?: vault_get_shares(f, &shares, e);
+                      ?: vault_check_rekey(f, health, e) ?: vault_get_shares(f, &shares, e);
 
     if (r < 0)
         return r;
-    if (json_get_bool(health, "rekeyed", false))
-        return err_say(e, ERR_SEALED, AUTO_UNSEAL_REKEYED);
     return is_current(f, shares) ? 0 : err_say(e, ERR_SEALED, "it has no current copy of the keys");
 }
 

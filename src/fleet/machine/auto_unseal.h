@@ -15,9 +15,6 @@
 #define AUTO_UNSEAL_FILE STATE_DIR "/auto-unseal.json"
 /* This file has the uptime at which the agent next compares the copy with vault's keys. */
 #define AUTO_UNSEAL_DUE_FILE RUN_DIR "/auto-unseal-due"
-#define AUTO_UNSEAL_REKEYED                                                                        \
-    "vault has been rekeyed, so the servers' copies no longer unseal it: restart stead-vault, "    \
-    "and type 'stead unseal' with the new keys"
 
 /* Returns 0, or ERR_USAGE if the fleet's other settings forbid a copy. */
 int auto_unseal_check_settings(const struct settings *s, struct err *e);

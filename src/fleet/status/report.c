@@ -18,7 +18,6 @@
 #include "fleet/kubernetes/api_cas.h"
 #include "fleet/kubernetes/drain.h"
 #include "fleet/kubernetes/kubernetes.h"
-#include "fleet/machine/auto_unseal.h"
 #include "fleet/machine/guard.h"
 #include "fleet/machine/service.h"
 #include "fleet/machine/standalone.h"
@@ -229,8 +228,8 @@ static const char *vault_failure(struct fleet *f, struct facts *facts, bool acti
                       : "vault could not take over, because it cannot write its audit log";
     facts->vault.states_limit = text_member(&f->a, health, "states_limit");
     facts->warning = audit_log_warning(f, health);
-    if (json_get_bool(health, "rekeyed", false) && auto_unseal_is_set(&f->roster.settings))
-        facts->warning = AUTO_UNSEAL_REKEYED;
+    if (vault_check_rekey(f, health, &e) < 0)
+        facts->warning = text_fmt(&f->a, "%s", e.msg);
     return NULL;
 }
 
