@@ -28,10 +28,18 @@ class Ports(NamedTuple):
     udp: int
 
 
+async def read_head(reader: asyncio.StreamReader) -> bytes:
+    """Of a head beyond asyncio's limit, only the first line is read."""
+    try:
+        return await reader.readuntil(b"\r\n\r\n")
+    except asyncio.LimitOverrunError:
+        return await reader.readline()
+
+
 async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     """/endless never stops sending, /stall never responds, and a number gets so many bytes once the body has come."""
-    with contextlib.closing(writer), contextlib.suppress(OSError, EOFError, asyncio.LimitOverrunError):
-        while head := await reader.readuntil(b"\r\n\r\n"):
+    with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
+        while head := await read_head(reader):
             path = head.split()[1]
             if path == b"/stall":
                 await asyncio.sleep(60)

@@ -130,8 +130,9 @@ static bool on_h2_request(struct channel *channel, struct stream *stream)
 
 static enum client_state start_h2(struct client *c)
 {
-    c->h2 = h2_session_new(&(struct h2_session_options){
-        &c->channel, proxy_of(c)->options.max_header_bytes, on_h2_request});
+    c->h2 = h2_session_new(
+        &(struct h2_session_options){&c->channel, proxy_of(c)->options.max_header_bytes,
+                                     on_h2_request, share_client(c->peer.endpoints.source)});
     return CLIENT_H2;
 }
 

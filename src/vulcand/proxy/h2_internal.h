@@ -17,6 +17,7 @@ struct h2_session {
     size_t own_bytes;
     struct h2_order order;
     struct h2_fields fields; /* Header blocks never interleave, so one collector serves all. */
+    size_t decoded_bytes;    /* the size of the fields in the input that was taken last */
     size_t continuations;    /* the CONTINUATION frames of the current header block */
     /* A token bucket, kept as a time, that limits the rate of streams that end without a
      * response. */

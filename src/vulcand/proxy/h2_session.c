@@ -15,6 +15,9 @@
 /* The most bytes that are read and discarded of a request that has already been answered. RFC 9113,
  * section 8.1, allows a reset at once, but some clients then lose the response. */
 #define DISCARDED_BYTES_MAX (4u << 20)
+/* A few bytes of a header block can stand for a megabyte. A client whose fields have taken more
+ * than this at once has to wait for its turn before it is heard again. */
+#define DECODED_BYTES_AT_ONCE (256u << 10)
 
 static uint64_t now_ns(const struct h2_session *h)
 {
@@ -57,6 +60,7 @@ static int on_header(nghttp2_session *ng, const nghttp2_frame *frame, const uint
 
     h2_fields_add(&h->fields, slice_of(name, name_len), slice_of(value, value_len),
                   h->options.head_max);
+    h->decoded_bytes += name_len + value_len;
     /* An oversized header block ends the connection. One compressed byte can stand for a field of 4
      * KiB, so the work must be limited as well as the memory. */
     return h->fields.bytes > 2 * h->options.head_max + FRAME_BYTES ? NGHTTP2_ERR_CALLBACK_FAILURE
@@ -275,16 +279,33 @@ void h2_session_fail(struct h2_session *h, int error, const char *why)
     }
 }
 
-static int feed(struct h2_session *h, struct slice in)
+static bool is_costly(const struct h2_session *h)
 {
-    if (h2_faces_server(h))
-        return nghttp2_session_mem_recv(h->ng, in.p, in.n) < 0 ? -EPROTO : 0;
-    while (in.n) {
-        const struct slice before = in;
-        uint32_t id = 0;
-        const enum h2_fault fault = h2_order_scan(&h->order, &in, &id);
+    return !h2_faces_server(h) && h->decoded_bytes > DECODED_BYTES_AT_ONCE;
+}
 
-        if (nghttp2_session_mem_recv(h->ng, before.p, before.n - in.n) < 0)
+static int decode(struct h2_session *h, struct buffer *in, size_t n)
+{
+    const ssize_t taken = nghttp2_session_mem_recv(h->ng, buffer_slice(in).p, n);
+
+    buffer_drop(in, n);
+    return taken < 0 ? -EPROTO : 0;
+}
+
+/* Takes a client's input frame by frame, and leaves the rest once that has become costly. */
+static int feed(struct h2_session *h, struct buffer *in)
+{
+    h->decoded_bytes = 0;
+    if (h2_faces_server(h))
+        return decode(h, in, buffer_len(in));
+    while (buffer_len(in) && !is_costly(h)) {
+        const size_t n = MIN(buffer_len(in), h2_order_next_bytes(&h->order));
+        struct slice piece = slice_of(buffer_slice(in).p, n);
+        uint32_t id = 0;
+        const enum h2_fault fault = h2_order_scan(&h->order, &piece, &id);
+
+        assert(piece.n == 0);
+        if (decode(h, in, n) < 0)
             return -EPROTO;
         if (fault == H2_LATE_DATA) {
             nghttp2_submit_rst_stream(h->ng, NGHTTP2_FLAG_NONE, (int32_t)id, NGHTTP2_STREAM_CLOSED);
@@ -307,8 +328,12 @@ static int receive(struct h2_session *h)
     int r = buffer_len(&c->in) ? 1 : channel_read(c);
     if (r <= 0)
         return r;
-    r = feed(h, buffer_slice(&c->in));
-    buffer_free(&c->in);
+    if (is_costly(h) &&
+        !task_may_work(&c->task, slice_of(&h->options.owner, sizeof h->options.owner)))
+        return 0;
+    r = feed(h, &c->in);
+    if (r < 0 || buffer_len(&c->in) == 0)
+        buffer_free(&c->in);
     h->heard_ns = now_ns(h);
     task_wake(&c->task);
     return r;

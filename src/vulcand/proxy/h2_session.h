@@ -22,6 +22,7 @@ struct h2_session_options {
     /* For a client's connection: announces a request, and must set stream->user, or return false to
      * refuse it. It is NULL for a connection to a server. */
     bool (*on_request)(struct channel *channel, struct stream *stream);
+    struct ip owner; /* the client, as it takes turns with others in costly work */
 };
 
 struct h2_session *h2_session_new(const struct h2_session_options *options);

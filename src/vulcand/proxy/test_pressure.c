@@ -4,6 +4,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <linux/sock_diag.h>
 
 #include "vulcand/proxy/proxy_testing.h"
 #include "vulcand/routing/live.h"
@@ -24,6 +25,18 @@ static uint64_t listed_bytes(void)
     return sum;
 }
 
+/* An emulator passes on only the first number of SO_MEMINFO, which leaves out unsent bytes. */
+static void need_socket_memory(void)
+{
+    uint32_t info[SK_MEMINFO_VARS] = {0};
+    socklen_t n = sizeof info;
+
+    if (getsockopt(rig.client, SOL_SOCKET, SO_MEMINFO, info, &n) < 0 || n < sizeof info) {
+        print_message("the emulator has no SO_MEMINFO\n");
+        skip();
+    }
+}
+
 /* Sends the head of an endless response, and as much of its body as the proxy takes. */
 static void flood(int server)
 {
@@ -39,6 +52,7 @@ static void every_counted_byte_has_a_holder(void **state)
 {
     const int h2 = rig_connect_from(2), head = rig_connect_from(3), upload = rig_connect_from(4);
 
+    need_socket_memory();
     SAY(rig.client, GET "\r\n");
     flood(rig.servers[0]);
     assert_true(rig.proxy->scheduler.socket_bytes > 50000);
@@ -106,6 +120,7 @@ static void a_closed_connection_counts_until_the_kernel_has_sent_all(void **stat
 {
     static const char body[30000];
 
+    need_socket_memory();
     SAY(rig.client, GET "Connection: close\r\n\r\n");
     SAY(rig.servers[0], OK "Content-Length: 30000\r\n\r\n");
     rig_send(rig.servers[0], slice_of(body, sizeof body));
@@ -120,6 +135,7 @@ static void an_unread_response_counts_after_the_clients_end_until_it_is_given_up
 {
     static const char body[30000];
 
+    need_socket_memory();
     SAY(rig.client, GET "\r\n");
     SAY(rig.servers[0], OK "Content-Length: 30000\r\n\r\n");
     rig_send(rig.servers[0], slice_of(body, sizeof body));
@@ -208,6 +224,38 @@ static void costly_work_waits_for_other_tasks_and_its_owners_take_turns(void **s
     assert_true(strcmp(done, "-abaa") == 0 || strcmp(done, "-baaa") == 0);
 }
 
+/* Adds a request that names the first field of HPACK's dynamic table 100 times. */
+static void add_expanding_request(struct buf *b, uint8_t id)
+{
+    const uint8_t head[] = {0, 0, 106, 1, 5, 0, 0, 0, id, 0x82, 0x86, 0x84, 1, 1, 'a'};
+    uint8_t fields[100];
+
+    memset(fields, 0xbe, sizeof fields);
+    buf_append(b, head, sizeof head);
+    buf_append(b, fields, sizeof fields);
+}
+
+static void fields_that_expand_much_wait_for_another_client(void **state)
+{
+    /* This request of 4,012 bytes puts the field x with a value of 4,000 bytes into the table. */
+    static const char first[] = "\0\x0f\xac\1\5\0\0\0\1\x82\x86\x84\1\1a\x40\1x\x7f\xa1\x1e";
+    cleanup_buf struct buf greedy = {.max = SIZE_MAX};
+    const int other = rig_connect_from(2);
+    char value[4000];
+
+    memset(value, 'y', sizeof value);
+    buf_append(&greedy, first, sizeof first - 1);
+    buf_append(&greedy, value, sizeof value);
+    for (uint8_t id = 3; id <= 9; id += 2)
+        add_expanding_request(&greedy, id);
+    SAY(rig.client, PREFACE);
+    assert_int_equal(write(rig.client, greedy.p, greedy.n), greedy.n);
+    SAY(other, "GET /other HTTP/1.1\r\nHost: a\r\n\r\n");
+    assert_int_equal(rig.n_servers, 6);
+    HEAR(rig.servers[2], "GET /other ");
+    close(other);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -221,6 +269,7 @@ int main(void)
         TEST(an_ingress_invites_a_small_body_and_collects_it),
         TEST(a_collected_body_goes_to_a_server_that_is_still_there),
         TEST(costly_work_waits_for_other_tasks_and_its_owners_take_turns),
+        TEST(fields_that_expand_much_wait_for_another_client),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

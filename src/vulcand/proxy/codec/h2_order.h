@@ -26,5 +26,10 @@ enum h2_fault { H2_NO_FAULT, H2_LATE_DATA, H2_LATE_HEADERS, H2_SKIPPED_ID };
 /* Takes the connection's next bytes from *in, to their end or through the head of the first faulty
  * frame. That frame's stream is then in *ret_id. */
 enum h2_fault h2_order_scan(struct h2_order *o, struct slice *in, uint32_t *ret_id);
+/* Returns how many more bytes of the connection lead to the end of the next frame's head. */
+static inline size_t h2_order_next_bytes(const struct h2_order *o)
+{
+    return o->skip + sizeof o->head - o->head_n;
+}
 
 #endif
