@@ -168,7 +168,8 @@ def serve_others_beside(way: str, v: Any, ports: Ports, cgroup: pathlib.Path | N
 @pytest.mark.slow
 @pytest.mark.parametrize("way, workers", [*((way, 1) for way in WAYS), ("paused downloads", 3), ("slow uploads", 3), ("many streams", 3)])
 def test_others_lose_no_request(cgroup: Any, new_vulcand: Any, tmp_path: pathlib.Path, way: str, workers: int) -> None:
-    v, server = start_capped(new_vulcand, tmp_path, cgroup, "-workers", workers), free_port()
+    # The honest upload pauses while the greedy client connects, and 1,000 handshakes can take over a minute with a sanitizer.
+    v, server = start_capped(new_vulcand, tmp_path, cgroup, "-workers", workers, "-serverReadTimeout", "10m"), free_port()
     with helper("server", server) as ready:
         assert ready.readline()
         serve_others_beside(way, v, add_sites(v, tmp_path, server), cgroup)
