@@ -103,6 +103,22 @@ static void the_child_starts_with_clean_signals(void **state)
     assert_true(sigismember(&after, SIGUSR1) && !sigismember(&after, SIGTERM));
 }
 
+/* An emulator turns vfork into fork, so a child cannot tell its parent why it has failed. */
+static bool vfork_shares_memory(void)
+{
+    static volatile bool is_shared;
+    /* NOLINTBEGIN(*vfork,*Vfork,cert-msc*,bugprone-unsafe-functions) */
+    const pid_t child = vfork();
+
+    if (child == 0) {
+        is_shared = true;
+        _exit(0);
+    }
+    /* NOLINTEND(*vfork,*Vfork,cert-msc*,bugprone-unsafe-functions) */
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    return is_shared;
+}
+
 static void a_failure_to_start_is_an_error_and_leaves_no_child(void **state)
 {
     const struct {
@@ -117,6 +133,10 @@ static void a_failure_to_start_is_an_error_and_leaves_no_child(void **state)
     struct err e;
     pid_t pid;
 
+    if (!vfork_shares_memory()) {
+        print_message("the emulator has no vfork\n");
+        skip();
+    }
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         assert_int_equal(process_start(&cases[i].conf, &pid, &e), cases[i].code);
         assert_non_null(strstr(e.msg, cases[i].message));

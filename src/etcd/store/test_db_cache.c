@@ -283,6 +283,10 @@ static void a_filter_that_kills_for_mincore_is_noticed(void **state)
     const struct sock_fprog filter = {ARRAY_LEN(rules), rules};
     int status = -1;
 
+    if (prctl(PR_GET_SECCOMP) < 0) {
+        print_message("the emulator has no seccomp\n");
+        skip();
+    }
     assert_true(page_cache_is_supported());
     const pid_t child = fork();
     if (child == 0)
