@@ -10,7 +10,7 @@ import pytest
 
 from harness.kube_routes import endpoint_slice, gateway, http_route, ingress, service, tls_secret
 from harness.pki import Pki
-from harness.ports import HELD, free_port
+from harness.ports import free_port
 from harness.server import inherited_environment
 from harness.vulcand import SEAL_KEY, fetch, new_backend, new_vulcand
 from harness.wait import PATIENCE_S, until
@@ -20,15 +20,6 @@ from test_vulcand_upgrade import ALL, load
 from vulcand_wire import add_listener, connect, raw_server, read_all, read_head, successor
 
 __all__ = ["cluster", "new_backend", "new_vulcand", "raw_server"]
-
-
-def free_wildcard_port() -> int:
-    """A port of free_port may be in use on another address of loopback, where other tests have thousands of clients."""
-    held = socket.socket()
-    HELD.append(held)
-    held.bind(("", 0))
-    held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    return int(held.getsockname()[1])
 
 
 @pytest.mark.slow
@@ -162,7 +153,7 @@ def test_an_address_has_its_own_protocol_beside_a_wildcard(new_vulcand: Any, raw
         with socket.create_connection((address, port), PATIENCE_S) as peer:
             peer.sendall(b"GET / HTTP/1.1\r\nHost: a.test\r\n\r\n")
             return bytes(read_head(peer)[:12])
-    port = free_wildcard_port()
+    port = free_port()
     cluster.put("gateways", gateway("g", port))
     cluster.put("httproutes", http_route("a.test", "g", "web"))
     v = new_vulcand(*cluster.flags, "-gatewayAddresses", "127.0.9.0/24", "-workers", 2)
