@@ -173,3 +173,14 @@ def test_advice_is_typed_unless_it_needs_a_judgement(advice, commands):
     (("disk in MiB", "s1 /var/log/stead-vault"), [1, 50, 300, 500, 700, 900], True)])
 def test_lasting_growth_is_found(row, values, grows):
     assert bool(rules.growth([{row: value} for value in values])) == grows
+
+
+def test_each_failed_request_is_counted_although_the_next_one_succeeds():
+    assert rules.failed_requests(watched(lambda now, path: False, bool).counts) == ""
+    counts = watched(lambda now, path: path == TWO and now in (120, 200), bool).counts
+    assert rules.failed_requests(counts) == "2 of page@s2 (refused)" and counts.total() == 200
+
+
+def test_only_a_restart_between_the_samples_is_found():
+    before = {("restarts", "s1"): 2, ("restarts", "s2"): 0, ("descriptors", "s1 stead-etcd"): 30}
+    assert rules.restarted(before, before | {("restarts", "s2"): 1, ("descriptors", "s1 stead-etcd"): 40}) == ["s2"]

@@ -20,6 +20,7 @@ from harness.year.client import FleetClient  # noqa: E402
 from harness.year.events import Events  # noqa: E402
 from harness.year.judge import CHOSEN, HARDWARE, KEYS, REPAIR, UNDOING, Broken, Judge, Record, say  # noqa: E402
 from harness.year.kubernetes import ShopClient, ShopEvents, ShopWorld  # noqa: E402
+from harness.year.steady import SteadyEvents  # noqa: E402
 from harness.year.trusted import TrustedEvents, TrustedWorld  # noqa: E402
 from harness.year.world import World  # noqa: E402
 
@@ -36,6 +37,8 @@ def find_kubernetes() -> str:
 
 def draw(args: argparse.Namespace) -> tuple[tuple[str, ...], list[plan.Event]]:
     """Returns the kinds of events that this fleet can have, and the seed's year."""
+    if args.steady:
+        return (), plan.steady_year(args.rounds, args.steady)
     if args.kubernetes:
         return plan.kubernetes_kinds(args.servers), plan.kubernetes_year(args.seed, args.rounds, args.servers)
     if args.trusted:
@@ -54,6 +57,8 @@ def parse() -> tuple[argparse.Namespace, list[plan.Event]]:
                        help="run an application with a database on Kubernetes, whose programs are in the directory $KUBERNETES_BIN")
     fleet.add_argument("--trusted", action="store_true", help="found a trusted fleet on machines with software TPMs, and judge its audit too")
     parser.add_argument("--servers", type=int, choices=(1, 3), default=3, help="with --kubernetes, the number of machines (default 3)")
+    parser.add_argument("--steady", type=int, metavar="MINUTES",
+                        help="with --kubernetes, give each month so many minutes of load in place of an event, and let no request fail")
     source = parser.add_mutually_exclusive_group()
     source.add_argument("--packages", type=pathlib.Path, default=ROOT / "build-deb", metavar="DIR", help="judge these .deb files")
     source.add_argument("--build", type=pathlib.Path, metavar="DIR", help="judge this finished build instead of packages")
@@ -67,6 +72,8 @@ def parse() -> tuple[argparse.Namespace, list[plan.Event]]:
         parser.error("--rounds is at least 1")
     if args.old if args.kubernetes else args.servers != 3:
         parser.error("--servers needs --kubernetes, which goes without --from")
+    if args.steady is not None and (args.steady < 1 or not args.kubernetes or args.only):
+        parser.error("--steady is at least 1, needs --kubernetes, and goes without --only")
     if args.trusted and args.old:
         parser.error("--trusted goes without --from")
     kinds, year = draw(args)
@@ -107,7 +114,7 @@ def provide_tools(args: argparse.Namespace, scratch: pathlib.Path) -> None:
 
 def make_world(args: argparse.Namespace, packages: pathlib.Path | None) -> tuple[World, type[Events]]:
     if args.kubernetes:
-        return ShopWorld(packages, args.servers), ShopEvents
+        return ShopWorld(packages, args.servers), SteadyEvents if args.steady else ShopEvents
     if args.trusted:
         return TrustedWorld(packages), TrustedEvents
     return World(packages), Events

@@ -81,6 +81,11 @@ def manifest(tls_secret: str = "") -> str:
     return str(text.replace(f"hosts: [{NAME}]", f"hosts: [{NAME}], secretName: {tls_secret}") if tls_secret else text)
 
 
+def image_names() -> dict[str, str]:
+    """The manifest's images, by their names without a tag."""
+    return {name.split(":")[0]: name for name in re.findall(r"image: (\S+)", manifest())}
+
+
 def add(archive: tarfile.TarFile, name: str, content: bytes = b"", **fields: Any) -> None:
     entry = tarfile.TarInfo(name)
     for field, value in {"size": len(content), "mode": 0o755, **fields}.items():
@@ -131,7 +136,7 @@ class Shop(s3_store.Store):
     def __init__(self) -> None:
         super().__init__()
         self.images = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="stead-shop-", dir="/var/tmp")))
-        names = {name.split(":")[0]: name for name in re.findall(r"image: (\S+)", manifest())}
+        names = image_names()
         tools = postgres.binaries()
         path = f"PATH=/usr/local/bin:{tools}:/usr/bin:/bin"
         programs = [*(tools / name for name in ("postgres", "initdb", "pg_ctl", "pg_dump", "pg_isready", "psql")),

@@ -89,8 +89,11 @@ class Events:
         self.world.run_timers()
         self.take_sample()
 
+    def measure(self) -> Sample:
+        return {key: value for sample in at_once(measure, self.world.named()) for key, value in sample.items()}
+
     def take_sample(self) -> None:
-        self.samples.append({key: value for sample in at_once(measure, self.world.named()) for key, value in sample.items()})
+        self.samples.append(self.measure())
 
     def await_renewals(self) -> None:
         if not within(RECOVER_S, lambda: not self.world.expiring(STEP_S + DAY_S // 2)):

@@ -53,6 +53,11 @@ def kubernetes_year(seed: int, rounds: int, servers: int) -> list[Event]:
     return events[:2 * rounds]
 
 
+def steady_year(rounds: int, minutes: int) -> list[Event]:
+    """Each month has so many minutes of load in place of an event."""
+    return [Event("month", 0), Event("steady", 0, str(minutes))] * rounds
+
+
 def trusted_year(seed: int, rounds: int) -> list[Event]:
     """Twelve months have every event of both lists. Fewer rounds give the beginning of the same year."""
     rng = random.Random(seed)

@@ -27,9 +27,11 @@ class Timeline:
         self.member_since: dict[str, float] = collections.defaultdict(float)  # It is infinite while a machine is not in the fleet.
         self.outages: dict[str, float] = {}  # The longest time for which each job has failed on all its paths.
         self.excused: dict[str, float] = {}  # A job's outage does not count before this time, unless the job has worked meanwhile.
+        self.counts: collections.Counter[tuple[Path, str]] = collections.Counter()  # How often a path has had an error, or "" for none.
 
     def result(self, now: float, path: Path, error: str) -> None:
         job = path[0]
+        self.counts[path, error] += 1
         if not error:
             self.passed[path] = now
             self.down_since.pop(job, None)
@@ -96,6 +98,16 @@ def commands_in(advice: str) -> list[str]:
             if (told or LOOKS.match(command)) and not re.search(r"(?<![\w.-])[A-Z]{3,}\b", command):
                 found.append(command)
     return found
+
+
+def failed_requests(counts: collections.Counter[tuple[Path, str]]) -> str:
+    """Describes the errors among a timeline's counts. It is empty if there is none."""
+    return "; ".join(f"{count} of {'@'.join(path)} ({error})" for (path, error), count in sorted(counts.items()) if error)
+
+
+def restarted(before: dict[tuple[str, str], float], after: dict[tuple[str, str], float]) -> list[str]:
+    """The machines on which systemd has restarted a service between two samples."""
+    return [row for (table, row), count in sorted(after.items()) if table == "restarts" and count > before.get((table, row), 0)]
 
 
 def growth(samples: list[dict[tuple[str, str], float]]) -> list[str]:
