@@ -11,7 +11,7 @@ import pytest
 
 from harness.api import ROOT
 from harness.kubelet import beside
-from harness.lan import lacks
+from harness.lan import kernel_lacks
 from harness.machines import Machine, Machines
 from harness.node import CGROUPS, remove_cgroup
 
@@ -68,10 +68,12 @@ def prepare(machine: Machine, version_1: pathlib.Path | None) -> None:
 
 def host_lacks(apiserver: str) -> str:
     """Returns why machines on this host cannot run Kubernetes, or ""."""
-    needed = *beside(apiserver).values(), "busybox", "iptables", "curl", "openssl"
+    if os.geteuid() != 0:
+        return "machines need root"
+    needed = *beside(apiserver).values(), "busybox", "iptables", "curl", "openssl", "ip", "nft", "unshare"
     if missing := [str(name) for name in needed if not shutil.which(name)]:
         return f"needs {', '.join(missing)}"
-    return lacks("vxlan") or ("" if os.path.isdir("/proc/sys/net/bridge") else "kube-proxy needs the kernel module br_netfilter")
+    return kernel_lacks("vxlan") or ("" if os.path.isdir("/proc/sys/net/bridge") else "kube-proxy needs the kernel module br_netfilter")
 
 
 @contextlib.contextmanager

@@ -173,6 +173,11 @@ def lacks(kind):
     tools = ("ip", "bridge", "nft", "unshare", "nsenter", "ping", "curl", etcd_binary(), program("etcdctl"), program("flanneld"))
     if missing := [str(tool) for tool in tools if not shutil.which(tool)]:
         return f"needs {', '.join(missing)}"
+    return kernel_lacks(kind)
+
+
+def kernel_lacks(kind):
+    """Why root cannot make that kind of device in a network namespace, or None."""
     probe = ["ip", "tuntap", "add", "mode", "tun"] if kind == "tun" else ["ip", "link", "add", "probe", "type", kind]
     # An ipip device without addresses would be the kernel's own tunl0.
     settings = {"vxlan": ["id", "1"], "ipip": ["local", "192.0.2.1"]}.get(kind, [])
