@@ -45,7 +45,8 @@ def test_an_ingress_does_not_reach_loopback(site: Site) -> None:
         site.a.sh(f"curl -fs localhost:{port}{path}; stead kubectl create ingress p{port} --rule='p{port}.test/*=local:{port}'")
         status = site.w.until(f"curl -so /dev/null -w %{{http_code}} -H Host:p{port}.test {site.a.address}{path} | grep -v 404")
         assert status in ("502", "503")
-    site.a.until("stead status | grep 'is refused: its address is loopback'")
+    site.a.until("stead status >/root/status && grep 'vulcand refuses k8s:default.local:' /root/status")
+    assert "its address is loopback" in site.a.sh("stead vctl route ls -refused")
     site.a.sh("stead kubectl delete ingress p8182 p10248")
 
 

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import pathlib
+import select
 import socket
 import ssl
 import subprocess
@@ -234,6 +235,31 @@ def test_a_refused_route_shows_everywhere(cluster: Cluster, new_vulcand: Any, tm
     cluster.put("ingresses", ingress("a.test", "web"))
     until(lambda: counts(1))
     assert "a.test" not in vulcand.vctl("route", "ls", "-refused")
+
+
+@pytest.mark.parametrize("host, annotations, name", [
+    ("127.0.0.1", {}, "k8s:default.local:80:http/127.0.0.1:80"),
+    ("localhost", {}, "k8s:default.local:80:http/localhost:80"),
+    ("127.0.0.1", {"auth-url": "http://localhost/"}, "k8s:auth-url"),
+])
+def test_a_refused_server_is_a_note(cluster: Cluster, new_vulcand: Any, tmp_path: pathlib.Path, host: str, annotations: Any, name: str) -> None:
+    """A warning would let any namespace degrade a fleet. The Service of the last case has no server."""
+    def status() -> bytes:
+        cluster.get()
+        return systemd.recv(512).removeprefix(b"STATUS=") if select.select([systemd], [], [], 0)[0] else b""
+    cluster.put("services", service("local") if annotations else
+                metadata("local") | {"spec": {"type": "ExternalName", "externalName": host, "ports": [{"port": 80}]}})
+    cluster.put("ingresses", ingress("a.test", "local", annotations))
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(str(tmp_path / "notify"))
+        vulcand = new_vulcand(*cluster.flags, "-denyLocalServers", env={"NOTIFY_SOCKET": systemd.getsockname()})
+        assert until(lambda: b"refuse" in (line := status()) and line) == f"note: refuses {name}".encode()
+        assert "loopback" in vulcand.vctl("route", "ls", "-refused")
+        metrics = fetch(vulcand.api_port, path="/metrics").body
+        assert b'_refused_routes{source="kubernetes"} 1\n' in metrics and b'_refused_routes{source="store"} 0\n' in metrics
+        vulcand.route("stored", 'Host("stored.test")', "http://localhost:80")
+        until(lambda: vulcand.get(headers={"Host": "stored.test"}).status == 502)
+        until(lambda: status().startswith(b"warning: the server stored/s1 at localhost:80 is refused"))
 
 
 @pytest.mark.parametrize("flags, message", [

@@ -59,11 +59,22 @@ int routes_write(const struct routes_conf *c, bool only_refused, struct buf *out
     return buf_append_slice(out, json_text(&a, response));
 }
 
+/* The child reports a refused server from Kubernetes among the stored keys. */
+static uint64_t count_kube_servers(const struct refused *stored)
+{
+    uint64_t n = 0;
+
+    map_for_each (it, &stored->map)
+        n += model_id_is_kube(it->key);
+    return n;
+}
+
 int routes_write_metrics(const struct routes_conf *c, struct buf *out)
 {
     static const char help[] = "Objects that are not served as written; see 'vctl route ls'.";
-    const uint64_t n_stored = map_count(&c->hosts->map) + map_count(&c->stored->map);
-    const uint64_t n_kube = map_count(&controller_refused(c->kube)->map);
+    const uint64_t n_servers = count_kube_servers(c->stored);
+    const uint64_t n_stored = map_count(&c->hosts->map) + map_count(&c->stored->map) - n_servers;
+    const uint64_t n_kube = map_count(&controller_refused(c->kube)->map) + n_servers;
     const struct metric rows[] = {
         {"vulcand_refused_routes",
          help,

@@ -36,18 +36,32 @@ static void add_failed_listener(void *body, const char *id, int error)
     MESSAGE_ADD_VALUE(body, &error);
 }
 
-static void add_refused_keys(struct buf *body, const struct refused *refused)
+static void add_refusal(struct buf *body, const char *object, const char *reason)
 {
-    uint32_t n = (uint32_t)MIN(map_count(&refused->map), (size_t)CHILD_REFUSED_MAX);
+    message_add(body, slice_of(object, strnlen(object, CHILD_LINE_MAX)));
+    message_add(body, slice_of(reason, strnlen(reason, CHILD_LINE_MAX)));
+}
+
+/* A refused server from Kubernetes is listed with the keys, so that it shows like a refused
+ * route. */
+static void add_refused_keys(struct buf *body, const struct child *c)
+{
+    const struct map *keys = &c->routing->refused.map;
+    const char *server;
+    const char *why = refusals_of_kubernetes(&c->options.destinations, c->routing, &server);
+    uint32_t n = (uint32_t)MIN(map_count(keys) + (why != NULL), (size_t)CHILD_REFUSED_MAX);
 
     MESSAGE_ADD_VALUE(body, &n);
-    map_for_each (it, &refused->map) {
+    if (why) {
+        add_refusal(body, server, why);
+        n--;
+    }
+    map_for_each (it, keys) {
         const struct refusal *refusal = it->value;
 
         if (n-- == 0)
             break;
-        message_add(body, slice_of(it->key.p, MIN(it->key.n, (size_t)CHILD_LINE_MAX)));
-        message_add(body, slice_of(refusal->reason, strnlen(refusal->reason, CHILD_LINE_MAX)));
+        add_refusal(body, refusal->object, refusal->reason);
     }
 }
 
@@ -58,7 +72,7 @@ void reply_warnings(struct child *c, uint64_t id)
     add_warning(&body, proxy_listeners_warning(c->proxy));
     add_warning(&body, refusals_warning(&c->options.destinations, c->routing));
     add_warning(&body, unserved_warning(c->routing, uv_hrtime()));
-    add_refused_keys(&body, &c->routing->refused);
+    add_refused_keys(&body, c);
     proxy_visit_failed_listeners(c->proxy, add_failed_listener, &body);
     link_send(c->link, id, 0, &body);
 }

@@ -64,6 +64,9 @@ static int middleware_set(struct routing *r, const struct model_key *key, struct
 
         if (code < 0)
             return code;
+        /* The server is in no backend, but its refusal must count as one from Kubernetes. */
+        if (model_key_is_kube(key))
+            s->auth_server->backend_id = MODEL_KUBE_PREFIX;
     }
     return live_middleware_set(r, key, s, e);
 }
