@@ -3,6 +3,8 @@
 #include "kube/selector.h"
 
 #define HOSTNAME_LABEL "kubernetes.io/hostname"
+/* The longest name of a DNS subdomain, which is the form of most objects' names. */
+#define OBJECT_NAME_MAX 253
 
 static struct slice metadata(const struct json *object, const char *key)
 {
@@ -57,6 +59,13 @@ bool drain_volume_is_bound(const struct json *volume)
 
     return json_get(spec, "local") ||
            names_one_machine(json_get(json_get(spec, "nodeAffinity"), "required"));
+}
+
+bool drain_is_object_name(const char *name)
+{
+    const size_t n = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.");
+
+    return n > 0 && n <= OBJECT_NAME_MAX && !name[n] && *name != '.';
 }
 
 static bool is_ready(const struct json *pod)

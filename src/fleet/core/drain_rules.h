@@ -29,6 +29,10 @@ bool drain_pod_is_bound(const struct json *pod);
 /* Whether only one machine can mount the PersistentVolume. */
 bool drain_volume_is_bound(const struct json *volume);
 
+/* Whether a ReplicaSet, a StatefulSet, a claim or a volume can have this name. The API server takes
+ * any text in a reference to them, so only such a name may become part of a request's path. */
+bool drain_is_object_name(const char *name);
+
 /* Checks the evictions of n pods against an array of PodDisruptionBudgets, as Kubernetes'
  * "API-initiated Eviction" describes. Returns the worst result. Unless that is DRAIN_ALLOWED, e
  * names the budget. */

@@ -24,6 +24,17 @@ static struct json *parse(const char *text)
 #define OWNER(kind, controls)                                                                      \
     "'metadata':{'ownerReferences':[{'kind':'" kind "','controller':" #controls "}]}"
 
+static void only_a_possible_name_is_looked_up(void **state)
+{
+    static const char *const impossible[] = {"", "a b", "a/scale", "a%", "a?watch=1", "..", "A"};
+
+    for (size_t i = 0; i < ARRAY_LEN(impossible); i++)
+        assert_false(drain_is_object_name(impossible[i]));
+    assert_true(drain_is_object_name("web-5d8f.v2"));
+    assert_true(drain_is_object_name(text_fmt(&arena, "%0253d", 0)));
+    assert_false(drain_is_object_name(text_fmt(&arena, "%0254d", 0)));
+}
+
 static void a_drain_evicts_what_can_run_elsewhere(void **state)
 {
     static const struct {
@@ -149,6 +160,7 @@ static int release(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_a_possible_name_is_looked_up),
         cmocka_unit_test(a_drain_evicts_what_can_run_elsewhere),
         cmocka_unit_test(only_one_machine_binds_a_pod_or_a_volume),
         cmocka_unit_test(budgets_are_judged_before_any_eviction),

@@ -79,10 +79,11 @@ static int note_owners(struct fleet *f, const struct json *meta, struct json *ow
 
     json_each (owner, json_get(meta, "ownerReferences")) {
         const bool stateful = slice_eq_str(json_get_str(owner, "kind"), "StatefulSet");
-        const char *path =
-            text_fmt(&f->a, APPS "%s/%s/%s", text_member(&f->a, meta, "namespace"),
-                     stateful ? "statefulsets" : "replicasets", text_member(&f->a, owner, "name"));
-        if (r < 0 || (!stateful && !slice_eq_str(json_get_str(owner, "kind"), "ReplicaSet")))
+        const char *name = text_member(&f->a, owner, "name");
+        const char *path = text_fmt(&f->a, APPS "%s/%s/%s", text_member(&f->a, meta, "namespace"),
+                                    stateful ? "statefulsets" : "replicasets", name);
+        if (r < 0 || !drain_is_object_name(name) ||
+            (!stateful && !slice_eq_str(json_get_str(owner, "kind"), "ReplicaSet")))
             continue;
         r = count_replicas(f, path, &ready, &wanted, e);
         json_set_cstr(owners, path, json_i64(&f->a, ready));

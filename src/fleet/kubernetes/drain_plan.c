@@ -18,7 +18,7 @@ static int claim_is_bound(struct fleet *f, const char *namespace, const char *na
     int r = kubernetes_request(f, "GET", path, NULL, 404, &claim, e);
     const char *volume_name = text_member(&f->a, json_get(claim, "spec"), "volumeName");
 
-    if (r == 0 && *volume_name)
+    if (r == 0 && drain_is_object_name(volume_name))
         r = kubernetes_request(f, "GET",
                                text_fmt(&f->a, "/api/v1/persistentvolumes/%s", volume_name), NULL,
                                f->self.role == ROLE_WORKER ? 403 : 404, &volume, e);
@@ -36,7 +36,7 @@ static int is_bound(struct fleet *f, const struct json *pod, struct err *e)
     json_each (volume, json_get(json_get(pod, "spec"), "volumes")) {
         const char *claim =
             text_member(&f->a, json_get(volume, "persistentVolumeClaim"), "claimName");
-        if (r == 0 && *claim)
+        if (r == 0 && drain_is_object_name(claim))
             r = claim_is_bound(f, metadata(&f->a, pod, "namespace"), claim, e);
     }
     return r;
