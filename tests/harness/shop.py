@@ -93,12 +93,18 @@ def add(archive: tarfile.TarFile, name: str, content: bytes = b"", **fields: Any
     archive.addfile(entry, io.BytesIO(content))
 
 
+def library_path(path: str) -> str:
+    """An image has no ld.so.cache, so a library from a directory such as /usr/local/lib goes where the loader looks by default."""
+    return path[1:] if path.startswith(("/lib", "/usr/lib")) else f"usr/lib/{pathlib.Path(path).name}"
+
+
 def layer(programs: Iterable[object], data: Iterable[pathlib.Path], texts: dict[str, str]) -> bytes:
-    """It has busybox, the programs with their libraries and the data, all at their paths on the host, and the texts."""
+    """It has busybox, the programs and the data at their paths on the host, the programs' libraries, and the texts."""
     busybox = str(shutil.which("busybox"))
     paths = [busybox, *map(str, programs)]
-    paths += re.findall(r"(/\S+) \(0x", subprocess.run(["ldd", *paths], capture_output=True, text=True).stdout)
+    libraries = re.findall(r"(/\S+) \(0x", subprocess.run(["ldd", *paths], capture_output=True, text=True).stdout)
     files = {path[1:]: pathlib.Path(path).read_bytes() for path in {*paths, *(str(path) for path in data if path.is_file())}}
+    files |= {library_path(path): pathlib.Path(path).read_bytes() for path in set(libraries)}
     files |= {name: text.encode() for name, text in (USERS | texts).items()}
     applets = {f"bin/{name}" for name in subprocess.check_output([busybox, "--list"], text=True).split()} - set(files)
     with tarfile.open(fileobj=(content := io.BytesIO()), mode="w") as archive:
