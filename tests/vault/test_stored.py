@@ -7,10 +7,13 @@ import struct
 import subprocess
 import tarfile
 
+import pytest
+
 from harness.oidc_provider import Provider
 from harness.ring import program
 from harness.vault import VaultServer
 from harness.vault_nodes import Node, active
+from harness.wait import until
 from test_snapshot import put_back
 
 STORES = pathlib.Path(__file__).parent / "stores"
@@ -79,6 +82,21 @@ def test_a_raft_member_of_format_1_opens_whole(raft):
     node.start().unseal()
     assert [node.get(f"kv/k{i}") for i in range(5)] == [None] + [{"x": i} for i in range(1, 5)]
     assert node.get("kv/last") == {"x": "rotated"} and node.members() == {"n2": True}
+
+
+@pytest.mark.parametrize("name, state, later", [("n1", "restored", None), ("n2", "restored", None), ("n3", "old", {"x": 1})],
+                         ids=["committed", "logged", "only staged"])
+def test_a_staged_restore_of_format_1_is_applied_if_the_log_has_it(raft, name, state, later):
+    """Three voters were killed in a restore: the leader n1 before it renamed its staged file, n2 before it opened its own, and n3
+    before it had logged the batch. Three records of zeros made the snapshot large enough."""
+    node = raft.new(name)
+    node.storage.mkdir(mode=0o700, parents=True)
+    subprocess.run(["tar", "-xf", STORES / "raft-staged-1.tar.xz", "-C", node.storage, "--no-same-owner", "--strip-components=1", name], check=True)
+    (node.storage / "raft/peers.json").write_text(json.dumps([{"id": name, "address": f"127.0.0.1:{node.cluster_port}"}]))
+    unseal_with(node.start(), "71992147280ffed56584910b013a900512fd838150125073a6f0b07d5df97af1", "hvs.VwGj2K28gUpHUbGKBxH4TGjL")
+    assert (node.get("kv/state"), node.get("kv/later")) == ({"x": state}, later)
+    until(lambda: not any(node.storage.glob("store.db.staged-*")))
+    node.put("kv/after", x=2)
 
 
 def restore_etcd(etcd, name, directory):
