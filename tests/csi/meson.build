@@ -1,5 +1,5 @@
 # The part csi. tests/meson.build explains these lines.
 part_modules = 'csi'
 part_tests = 'csi'
-part_programs = 'stead-csi vault etcd'
+part_programs = 'stead-csi vault etcd rkt-clock.so'
 part_needs_root = 'yes'

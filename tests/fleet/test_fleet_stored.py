@@ -2,7 +2,11 @@
 
 server-v1.tar.xz has the files of a server of release 0.3, with a backup. backup-v2.tar.xz is a backup of a trusted fleet whose vault is on
 Raft. Its worker `w` ran a pod, booted a kernel that the policy lacked, and left. Its last policy acknowledges that boot.
+
+kubernetes-server-v1.tar.xz and worker-v1.tar.xz have the files of `a`, with a backup, and of the worker `w` at 10.0.0.2. Their fleet ran
+Kubernetes 1.34, with the Secret `kept` and a pod that was logged in to vault. Here Kubernetes' programs only fail.
 """
+import base64
 import hashlib
 import json
 import lzma
@@ -12,18 +16,21 @@ import subprocess
 import tarfile
 import time
 
+import grpc
 import pytest
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.ciphers.aead import AESGCM
-from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF, HKDFExpand
+from google.protobuf import empty_pb2, unknown_fields, wrappers_pb2
 
 from harness.calendar import Calendar
-from harness.fleet import machines_with_tpms, wait_ready
+from harness.fleet import machines_with_tpms, refusal, wait_ready
 from harness.machines import Machines
 from harness.ring import program
+from test_enable_kubernetes import FAILING_KUBERNETES
 
 HERE = pathlib.Path(__file__).parent
-SAVED_S = 1799216100  # Both fleets were saved a few minutes before this time.
+SAVED_S = 1799216100  # The fleets without Kubernetes were saved a few minutes before this time.
 CHUNK = 65536
 
 KEYS_0_3 = "LUqmt1tleC3rmmLf1mUyOD7LOQtQY3XOAIVvqsR+FpM+\nLAyU0C7qMvl6EywTi6Bm3Ee0L5j8bCpZezkrhqzXlOki\nbIrVBIQWuU0+XIOYhHrbNNTUug5b27a6Q22VAdcqU6eE"
@@ -33,6 +40,11 @@ BACKUP_0_3 = "var/backups/stead/stead-e1a54f23acc9-a-20270106T061151Z.tar"
 TRUSTED_KEYS = "bbw68PFAZTSsu5KwfDzUSza4Jn8digoUp81RBW9AQ8zK\nJomTPvdJH4pe2Kk3K0UaPS0axGE2G09EL4NLGmwebSex\nifwxS85h7YJ/mUsw9Gg9dsTqG/bgi1SzKCkLfSeG5OxQ"
 TRUSTED_TOKEN = "hvs.HIr2RLo5InH4IqXdZoRh1KeG"
 BACKUP_KEY = "5e" * 32
+
+KUBERNETES_SAVED_S = 1799418300
+KUBERNETES_KEYS = "2FaWoNv6N0Ocs/T5k2mEeJmICEPwO2JgyMemgM7obRP7\nU8ldxMR+5WTwV6pYkUVCbaAyjRrG+TnTx0n1XI+EH2Qc\nwVZPgEqcQ8uQ3TtpXqHYdc3miJZzKIv3a7Bnx3jUg74S"
+KUBERNETES_BACKUP = "var/backups/stead/stead-08db80b5fa48-a-20270108T142003Z.tar"
+POD_TOKEN = "hvs.Vg90YFYBu8sb5i6GAMCrTOitNmjdgkS"
 
 
 def stead(directory, *words):
@@ -54,10 +66,10 @@ def store_encrypted_backup(directory):
     (directory / "backup.key").write_text(BACKUP_KEY)
 
 
-def go_back_in_time(machine):
+def go_back_in_time(machine, saved_s=SAVED_S):
     """The samples' certificates are valid at that date."""
     calendar = Calendar()
-    calendar.ahead_s = SAVED_S - int(time.time())
+    calendar.ahead_s = saved_s - int(time.time())
     calendar.add_with_backups(machine)
 
 
@@ -74,6 +86,32 @@ def check_history(report):
     assert (a["problems"], a["vault_last"], w["problems"], w["ended"]) == ([], 96, [], "2027-01-06T06:14:41Z")
     assert [boot["release"] for boot in w["boots"]] == ["one", "", "one"] and "(boot 3, anchor 3)" in w["acknowledged"][0]
     assert [(event["name"], event["proven"]) for event in w["events"] if event["kind"] == "start"] == [("example.com/app:1.0", True)]
+
+
+def read_secret(server, key):
+    """Decrypts a Secret as the API server does with version 2 of the KMS API. The server's agent decrypts the seed."""
+    stored = base64.b64decode(json.loads(server.sh(f"stead etcdctl get -w json {key}"))["kvs"][0]["value"])
+    message = empty_pb2.Empty.FromString(stored.removeprefix(b"k8s:enc:kms:v2:vault:"))
+    fields = {field.field_number: field.data for field in unknown_fields.UnknownFieldSet(message)}
+    data, encrypted_seed = fields[1], fields[3]
+    with grpc.insecure_channel(f"unix:{server.network().removesuffix('ns/net')}root/run/stead-kms/kms.sock") as channel:
+        decrypt = channel.unary_unary("/v2.KeyManagementService/Decrypt", response_deserializer=wrappers_pb2.BytesValue.FromString)
+        seed = decrypt(wrappers_pb2.BytesValue(value=encrypted_seed).SerializeToString(), timeout=60).value
+    return AESGCM(HKDFExpand(hashes.SHA256(), 32, data[:32]).derive(seed)).decrypt(data[32:44], data[44:], key.encode())
+
+
+def check_fleet_with_kubernetes(a):
+    assert a.until("stead etcdctl get --print-value-only /shared/k") == "saved"
+    assert a.until(f"VAULT_TOKEN={POD_TOKEN} stead vault kv get -field=word secret/kubernetes/default/keys") == "saved"
+    assert b"saved-in-a-secret" in read_secret(a, "/stead/kubernetes/secrets/default/kept")
+
+
+def check_renewal(machine):
+    """The agent gets a certificate from each of the two CAs."""
+    for identity, ca in ("client", "ca"), ("kubelet", "kube-ca"):
+        machine.sh(f"rm /etc/stead/pki/{identity}.pem")
+        machine.until(f"test -e /etc/stead/pki/{identity}.pem")
+        machine.sh(f"cd /etc/stead/pki; openssl verify -no_check_time -CAfile {ca}.pem {identity}.pem")
 
 
 def test_a_release_that_0_3_has_described_is_verified(tmp_path):
@@ -134,3 +172,52 @@ def test_an_encrypted_backup_of_format_2_is_restored_with_its_history():
         assert a.sh(f"VAULT_TOKEN={TRUSTED_TOKEN} stead vault kv get -field=value stead/config/backup-key") == BACKUP_KEY
         # The audit fails, because the policy does not list this machine's TPM.
         check_history(json.loads(a.sh("stead trust audit --refresh --json", status=1)))
+
+
+@pytest.fixture(scope="module")
+def fleet_with_kubernetes():
+    with Machines() as machines:
+        a, w = machines.boot_all("a", "w", servers=False)
+        for machine, name in (a, "kubernetes-server-v1"), (w, "worker-v1"):
+            go_back_in_time(machine, KUBERNETES_SAVED_S)
+            shutil.copy(HERE / f"{name}.tar.xz", machine.root / "root")
+            machine.sh(f"{FAILING_KUBERNETES} tar -xf /root/{name}.tar.xz -C /")
+            machine.reboot()
+        a.until("stead status | grep sealed")
+        a.sh("stead unseal", stdin=KUBERNETES_KEYS)
+        yield a, w
+
+
+@pytest.mark.slow
+def test_a_server_with_kubernetes_goes_on_with_its_files(fleet_with_kubernetes):
+    a, _ = fleet_with_kubernetes
+    check_fleet_with_kubernetes(a)
+    assert a.sh("stead config get --role worker locksmith.REBOOT_STRATEGY") == "off"
+    assert "on a, 891 kB" in a.until("stead status | grep 'last backup'")
+    check_renewal(a)
+    assert "the fleet 08db80b5fa48 " in a.sh("stead backup --verify $(stead backup)")
+
+
+@pytest.mark.slow
+def test_a_worker_goes_on_with_its_files(fleet_with_kubernetes):
+    _, w = fleet_with_kubernetes
+    assert w.until("stead etcdctl get --print-value-only /shared/k") == "saved"
+    w.until("stead vault login -method=cert -path=stead name=w")
+    assert w.sh("stead vault kv get -field=password secret/shared/db") == "saved"
+    assert w.until("grep FLANNEL_SUBNET /run/flannel/subnet.env") == "FLANNEL_SUBNET=10.244.1.1/24"
+    w.until("for unit in stead-skydns stead-locksmithd stead-csi rkt-cri; do systemctl is-active $unit; done")
+    check_renewal(w)
+
+
+@pytest.mark.slow
+def test_a_backup_with_kubernetes_is_restored_up_to_the_api_server():
+    with Machines() as machines, tarfile.open(HERE / "kubernetes-server-v1.tar.xz") as sample:
+        a = machines.boot("a")
+        go_back_in_time(a, KUBERNETES_SAVED_S)
+        a.sh(FAILING_KUBERNETES)
+        (a.root / "root/backup.tar").write_bytes(sample.extractfile(KUBERNETES_BACKUP).read())
+        assert "stead restore: start stead-kube-apiserver" in refusal(a, "stead restore /root/backup.tar", stdin=KUBERNETES_KEYS)
+        for name in "ca", "kube-ca", "kube-accounts", "kube-signer":
+            path = f"etc/stead/pki/{name}.pem"
+            assert (a.root / path).read_bytes() == sample.extractfile(path).read()
+        check_fleet_with_kubernetes(a)

@@ -9,7 +9,7 @@ import urllib.parse
 
 
 class Stub:
-    """A server on loopback. answer(path, query, headers) gives (status, body), and also gets the data of a POST; requests are kept."""
+    """A server on loopback. answer(path, query, headers) gives (status, body), and also gets the data of a POST or PUT; requests are kept."""
 
     def __init__(self, answer, cert=None, key=None):
         self.requests = []
@@ -21,6 +21,9 @@ class Stub:
             def do_POST(self):
                 body = self.rfile.read(int(self.headers["Content-Length"])).decode()
                 self.do_GET(dict(urllib.parse.parse_qsl(body)) if "form" in self.headers["Content-Type"] else json.loads(body))
+
+            def do_PUT(self):
+                self.do_GET(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
 
             def do_GET(self, *posted):
                 url = urllib.parse.urlsplit(self.path)
