@@ -143,10 +143,13 @@ void client_set_check(struct client *c, client_check *check, void *ctx)
     c->check_ctx = ctx;
 }
 
-static int open_checked(struct client *c, uint64_t deadline_ns, struct err *e)
+static int open_checked(struct client *c, uint64_t deadline_ns, uint64_t command_deadline_ns,
+                        struct err *e)
 {
+    const bool waits = c->conf.waits_for_handshake && c->conf.command_timeout_ns;
+
     for (size_t left = c->nendpoints; left; left--) {
-        int r = client_conn_open(c, deadline_ns, e);
+        int r = client_conn_open(c, deadline_ns, waits ? command_deadline_ns : 0, e);
         if (r < 0 || !c->check)
             return r;
         c->checking = true;
@@ -162,7 +165,8 @@ static int open_checked(struct client *c, uint64_t deadline_ns, struct err *e)
 }
 
 /* Tries until then; a deadline in the past still means one round through the endpoints. */
-static int connect_before(struct client *c, uint64_t deadline_ns, struct err *e)
+static int connect_before(struct client *c, uint64_t deadline_ns, uint64_t command_deadline_ns,
+                          struct err *e)
 {
     int r = 0;
 
@@ -173,14 +177,17 @@ static int connect_before(struct client *c, uint64_t deadline_ns, struct err *e)
          * request with an old token until their log has reached the index that the token names. */
         if (c->conf.user)
             client_forget_token(c);
-        r = open_checked(c, deadline_ns, e);
+        r = open_checked(c, deadline_ns, command_deadline_ns, e);
     }
     return r == 0 && c->conf.user && !c->token ? log_in(c, deadline_ns, e) : r;
 }
 
 int client_connect(struct client *c, struct err *e)
 {
-    return connect_before(c, clock_mono_ns(&clock_system) + c->conf.dial_timeout_ns, e);
+    const uint64_t now_ns = clock_mono_ns(&clock_system);
+
+    return connect_before(c, now_ns + c->conf.dial_timeout_ns, now_ns + c->conf.command_timeout_ns,
+                          e);
 }
 
 void client_response_free(ProtobufCMessage *m)
@@ -506,7 +513,7 @@ int client_call(struct client *c, const char *path, const ProtobufCMessage *requ
 
     *ret_response = NULL;
     for (size_t attempt = 0;; attempt++) {
-        r = connect_before(c, MIN(dial_ns, u.deadline_ns), e);
+        r = connect_before(c, MIN(dial_ns, u.deadline_ns), u.deadline_ns, e);
         if (r == 0)
             r = unary_once(c, &u, ret_response, &status, e);
         else

@@ -34,6 +34,9 @@ struct client_conf {
     size_t send_max;         /* bytes of one message; 0: the server decides */
     size_t receive_max;      /* bytes of one message; 0: 2 GiB - 1 */
     bool require_leader; /* streams end when the member loses its leader ("hasleader" metadata) */
+    /* If a server has accepted the connection and is still in its handshake when the dial timeout
+     * ends, it gets the rest of the command timeout. An overloaded server is then reached. */
+    bool waits_for_handshake;
 };
 
 int client_new(const struct client_conf *conf, struct client **ret, struct err *e);

@@ -241,13 +241,14 @@ static int greet(struct client *c, const struct endpoint *ep, uint64_t deadline_
 }
 
 /* 0, ERR_UNAVAILABLE, or ERR_DEADLINE: it was cut short or left out. */
-static int try_endpoint(struct client *c, uint64_t deadline_ns, struct err *e)
+static int try_endpoint(struct client *c, uint64_t dial_deadline_ns, uint64_t deadline_ns,
+                        struct err *e)
 {
     struct endpoint *ep = &c->endpoints[c->at];
 
     if (tls_awaits_renewal(c->tls_context, ep->tls_failed_ns, clock_mono_ns(&clock_system)))
         return err_set(e, ERR_DEADLINE, "%s: " TLS_EXPIRED_TEXT, ep->authority);
-    int r = client_dial(ep, deadline_ns, &c->fd, e);
+    int r = client_dial(ep, dial_deadline_ns, &c->fd, e);
     c->tls_failed = false;
     if (r == 0)
         r = handshake(c, ep, deadline_ns, e);
@@ -269,7 +270,8 @@ static uint64_t attempt_deadline(uint64_t now_ns, uint64_t deadline_ns, size_t e
     return now_ns + MAX(left_ns / endpoints_left, MIN(left_ns, ATTEMPT_MIN_NS));
 }
 
-int client_conn_open(struct client *c, uint64_t deadline_ns, struct err *e)
+int client_conn_open(struct client *c, uint64_t deadline_ns, uint64_t handshake_deadline_ns,
+                     struct err *e)
 {
     struct err why = {0};
     bool known = false;
@@ -284,7 +286,10 @@ int client_conn_open(struct client *c, uint64_t deadline_ns, struct err *e)
             const struct endpoint *ep = &c->endpoints[c->at];
             if (again && now_ns < ep->tls_failed_ns + ep->pause_ns)
                 continue;
-            int r = try_endpoint(c, attempt_deadline(now_ns, deadline_ns, c->nendpoints - i), &why);
+            const uint64_t end_ns = attempt_deadline(now_ns, deadline_ns, c->nendpoints - i);
+            const bool is_last = end_ns >= deadline_ns;
+            int r = try_endpoint(c, end_ns, is_last ? MAX(end_ns, handshake_deadline_ns) : end_ns,
+                                 &why);
             if (r == 0)
                 return 0;
             /* A try that was cut short knows less than those before it. */

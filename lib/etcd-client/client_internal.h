@@ -53,8 +53,10 @@ int endpoint_parse(struct endpoint *ep, const char *text, bool tls, struct err *
 void endpoint_deinit(struct endpoint *ep);
 
 /* Makes a connection before deadline_ns (monotonic), trying each endpoint in turn again and again.
- * 0; ERR_UNAVAILABLE with the last reason. */
-int client_conn_open(struct client *c, uint64_t deadline_ns, struct err *e);
+ * A handshake that is under way at that time may go on until handshake_deadline_ns, if that is
+ * later. 0; ERR_UNAVAILABLE with the last reason. */
+int client_conn_open(struct client *c, uint64_t deadline_ns, uint64_t handshake_deadline_ns,
+                     struct err *e);
 bool client_conn_usable(const struct client *c);
 /* Ends every call on it with UNAVAILABLE and closes the socket. */
 void client_conn_close(struct client *c, const char *text);

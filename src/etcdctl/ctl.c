@@ -54,6 +54,7 @@ struct client_conf ctl_client_conf(const struct ctl_flags *f, const char *const 
         .send_max = f->send_max,
         .receive_max = f->recv_max,
         .require_leader = true,
+        .waits_for_handshake = !f->dial_timeout_given,
     };
 }
 

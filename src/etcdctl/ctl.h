@@ -31,6 +31,7 @@ struct ctl_flags {
     char **endpoints;
     bool endpoints_of_file; /* They are the machine's client settings, and nobody chose them. */
     uint64_t dial_timeout_ns;
+    bool dial_timeout_given;
     uint64_t command_timeout_ns;
     uint64_t keepalive_time_ns;
     uint64_t keepalive_timeout_ns;

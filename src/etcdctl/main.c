@@ -221,6 +221,7 @@ static int invoke(const struct command *c, int argc, char **argv)
     } else {
         warn_unknown_variables(&v.set);
         trim_endpoints(v.flags->endpoints);
+        v.flags->dial_timeout_given = opt_given(&v.set, "dial-timeout");
         if (!c->local && !(v.flags->token && *v.flags->token))
             password_settle(&v.flags->user, &v.flags->password);
         code = c->local ? CTL_OK : find_servers(&v);

@@ -2,6 +2,7 @@
 import pytest
 
 from harness.cluster import Cluster, Member
+from harness.ctl import Ctl, our_etcdctl
 from harness.slow_start import SlowStart
 
 
@@ -28,3 +29,14 @@ def test_members_whose_handshakes_are_all_slow_form_a_cluster():
             cluster.start().wait_leader()
             a.api.Put(key=b"k", value=b"v")
             assert b.api.Range(key=b"k").kvs[0].value == b"v"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("count, flags, status", [(1, [], 0), (3, [], 0), (1, ["--dial-timeout=2s"], 1)])
+def test_etcdctl_waits_for_a_slow_handshake_unless_it_is_given_a_dial_timeout(new_server, count, flags, status):
+    server = new_server().start()
+    with SlowStart(server.port) as relay:
+        ctl = Ctl(server, our_etcdctl())
+        ctl.flags = ["--endpoints=" + ",".join([relay.target] * count), "--command-timeout=15s", *flags]
+        done = ctl.run("put", "k", "v")
+    assert done.returncode == status, done.stderr
