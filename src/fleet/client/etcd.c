@@ -117,6 +117,7 @@ int etcd_connect(struct fleet *f, struct kv **ret, struct err *e)
     conf.password = f->etcd_password;
     conf.dial_timeout_ns = DIAL_NS;
     conf.command_timeout_ns = REQUEST_NS;
+    conf.waits_for_handshake = true;
     const int r = kv_new(&conf, KV_V3, &f->etcd, e);
     if (r == 0 && f->stage != STAGE_FOUNDING)
         client_set_check(kv_client(f->etcd), check_connection, f);

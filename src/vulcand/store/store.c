@@ -82,6 +82,7 @@ int store_new(uv_loop_t *loop, const struct store_conf *conf, struct store **ret
     *s = (struct store){.conf = *conf, .prefix = prefix_of(conf)};
     s->conf.etcd.dial_timeout_ns = DIAL_TIMEOUT_NS;
     s->conf.etcd.command_timeout_ns = REQUEST_TIMEOUT_NS;
+    s->conf.etcd.waits_for_handshake = true;
     if (conf->engine == STORE_MEMORY) {
         randombytes_buf(&s->random_key, sizeof s->random_key);
         s->conf.seal_key = conf->seal_key ?: &s->random_key;
