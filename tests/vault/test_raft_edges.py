@@ -12,8 +12,9 @@ import time
 import pytest
 
 from harness.disk import disk_of
+from harness.slow_start import SlowStart
 from harness.vault_nodes import Relay, active
-from harness.vault_raft import RAFT, RaftNode
+from harness.vault_raft import RAFT, RaftCluster, RaftNode
 from harness.wait import until
 
 MIB = 1 << 20
@@ -314,3 +315,13 @@ def test_a_child_with_copies_of_the_descriptors_does_not_keep_the_cluster_port(r
     finally:
         for fd in process, *copies:
             os.close(fd)
+
+
+@pytest.mark.slow
+def test_a_node_whose_handshakes_are_all_slow_becomes_a_voter():
+    with RaftCluster(multiplier=3) as cluster:  # A message may then take six seconds.
+        first, slow = cluster.first(), cluster.new()
+        with SlowStart(slow.cluster_port) as relay:
+            slow.env = {**slow.env, "VAULT_CLUSTER_ADDR": f"https://{relay.target}"}
+            slow.start().join(first)
+            until(lambda: list(first.members().values()) == [True, True])

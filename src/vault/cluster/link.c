@@ -142,6 +142,8 @@ struct link_call *link_send(struct link *l, const struct link_request *request)
                                  .file = request->file,
                                  .file_bytes = request->file_bytes,
                                  .connect_ms = MIN(request->timeout_ms, (uint32_t)CONNECT_MS),
+                                 .handshake_ms =
+                                     request->waits_for_handshake ? request->timeout_ms : 0,
                                  .send_ms = request->timeout_ms,
                                  .head_ms = request->timeout_ms,
                                  .silence_ms = request->timeout_ms,

@@ -72,6 +72,9 @@ struct link_request {
     uint64_t file_bytes;
     /* This limit applies separately to connecting, making progress, and getting a response. */
     uint32_t timeout_ms;
+    /* Connecting gets at most two seconds, unless this is set and the node has accepted the
+     * connection. It suits a request that no other node can take. */
+    bool waits_for_handshake;
     void (*done)(void *ctx, const struct link_response *response);
     void *ctx;
 };

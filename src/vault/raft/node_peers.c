@@ -241,6 +241,7 @@ static void flush(struct raft_peer *p, uint64_t now_ns)
                                              .body = buf_slice(&body),
                                              .timeout_ms =
                                                  (uint32_t)(2 * node_election_ns(n) / NS_PER_MS),
+                                             .waits_for_handshake = true,
                                              .done = on_response,
                                              .ctx = p};
         p->call = link_send(n->link, &request);

@@ -254,6 +254,7 @@ static void prepared(struct node_job *j)
                                              .file = s->bytes ? take_fd(&s->fds[0]) : -1,
                                              .file_bytes = s->bytes,
                                              .timeout_ms = TIMEOUT_MS + s->what.work_ms,
+                                             .waits_for_handshake = true,
                                              .done = on_response,
                                              .ctx = p};
         log_info("storage", "sending a snapshot to a member", LOG_STR("address", p->cluster_addr),
