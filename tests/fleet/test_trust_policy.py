@@ -16,6 +16,7 @@ from harness.ring import program
 from harness.swtpm import Swtpm, maker
 
 P256, RSA = "EC -pkeyopt group:P-256", "RSA -pkeyopt bits:2048"
+KERNEL_LOG = "/sys/kernel/security/tpm0/binary_bios_measurements"
 REAL_LOGS = sorted(pathlib.Path(os.environ["PEER_EVENT_LOGS"]).resolve().iterdir()) if "PEER_EVENT_LOGS" in os.environ else []
 
 
@@ -195,6 +196,12 @@ def test_events_of_another_boot_are_left_out(tpm):
     assert "give --event-log" in sh(tpm, f"{program('stead')} trust learn policy --tpm {tpm.path}")
     boot(tpm, b"kernel 3")
     assert "no events of that release" in trust(tpm, "check", status=1)
+
+
+@pytest.mark.skipif(os.path.exists(KERNEL_LOG), reason="this machine has an event log")
+def test_a_kernel_without_an_event_log_is_explained(tpm):
+    assert "only with Secure Boot" in trust(tpm, "learn", f"--next-boot . --event-log {KERNEL_LOG}", status=1)
+    assert "only with Secure Boot" not in trust(tpm, "learn", "--next-boot . --event-log missing", status=1)
 
 
 @pytest.mark.parametrize("secure, pcrs, warned", [(True, "0,7", False), (False, "0,7", True), (False, "4,7", False), (True, "8,9", True)])

@@ -99,6 +99,10 @@ static int read_log(struct fleet *f, const char *path, struct tpm_eventlog *ret,
     cleanup_buf struct buf bytes = {.max = TPM_EVENTLOG_MAX};
     int r = file_read(AT_FDCWD, path, &bytes);
 
+    if (r == -ENOENT && strcmp(path, TPM_EVENTLOG_FILE) == 0)
+        return err_say(
+            e, r, "the kernel has no event log at %s; GRUB 2.06 passes it on only with Secure Boot",
+            path);
     if (r < 0)
         return err_set(e, r, "read %s", path);
     r = tpm_eventlog_read(&f->a, slice_of(text_copy(&f->a, buf_slice(&bytes)), bytes.n), ret, e);
