@@ -38,3 +38,10 @@ def test_it_starts_nothing_without_a_kubectl_or_its_own_programs(tmp_path, kubec
     done = subprocess.run([tmp_path / "stead-demo-kubernetes"], capture_output=True, text=True, timeout=60, env={
         "PATH": f"{tmp_path}/path:{os.defpath}", "TMPDIR": tmp_path})
     assert (done.returncode, done.stdout) == (1, "") and message in done.stderr
+
+
+def test_a_command_that_runs_out_of_time_says_so():
+    library = os.path.join(os.path.dirname(program("stead")), "stead-demo-fleet-lib")
+    script = 'source "$0"; machines() { "${@:3}"; }; PATIENCE=0.1; silently a "sleep 60 | cat"'
+    done = subprocess.run(["bash", "-c", script, library], capture_output=True, text=True, timeout=30, env={"PATH": os.defpath})
+    assert done.returncode == 1 and "timeout: sending signal TERM" in done.stdout

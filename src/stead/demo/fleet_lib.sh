@@ -25,7 +25,7 @@ say() { printf '  %s%s# %s%s\n' "$bold" "$1" "$(without_secrets <<<"$2")" "$plai
 without_secrets() { sed -E 's/(stead1-(server|worker)-|^Unseal Key [0-9]+: |^Initial Root Token: )[^ ]+/\1…/'; }
 
 # quiet MACHINE SCRIPT [INPUT]: leaves the output in $ANSWER, and returns the script's status.
-quiet() { ANSWER=$(machines run "$1" timeout "$PATIENCE" bash -eo pipefail -c "$2" 2>&1 <<<"${3:-}"); }
+quiet() { ANSWER=$(machines run "$1" timeout --verbose "$PATIENCE" bash -eo pipefail -c "$2" 2>&1 <<<"${3:-}"); }
 
 # show MACHINE SCRIPT [INPUT]: like quiet, and prints the script and its output. The numbered steps of a command are printed only if it
 # fails.
