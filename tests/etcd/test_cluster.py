@@ -1,4 +1,5 @@
 """Several members: they agree, go on without one, and change while clients write."""
+import concurrent.futures
 import http.client
 import pathlib
 import select
@@ -108,6 +109,26 @@ def test_a_leader_that_is_told_to_end_hands_over():
         c.ctl()("put", "b", "2")
         assert time.monotonic() - began < 2.5
         assert "a majority has voted" in c.wait_leader().log
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stops", [False, True], ids=["move-leader", "stop"])
+def test_writes_that_reach_a_leader_during_its_handover_go_to_the_next(stops):
+    with Cluster(3, args=("--election-timeout=3000",)) as c, concurrent.futures.ThreadPoolExecutor() as pool:
+        for m in c.members:
+            m.may_stall()
+        old, (a, b) = c.start().wait_leader(), c.followers()
+        successor = c.id_of(a)
+        with a.stalled(), b.stalled():  # The successor cannot store the leader's last entry, so the handover lasts.
+            pool.submit(old.api.Put, key=b"last", value=b"v")
+            eventually(lambda: "etcd_server_proposals_pending 1" in old.page("/metrics"))
+            ended = pool.submit(old.stop) if stops else pool.submit(c.ctl(old), "move-leader", successor)
+            eventually(lambda: '"leadtransferee":"0"' not in old.page("/debug/vars"))
+            puts = [pool.submit(m.api.Put, key=b"k", value=b"v") for m in (a, b)]
+            time.sleep(0.5)  # Nothing shows when a write has reached the leader.
+        assert len({put.result().header.revision for put in puts}) == 2
+        ended.result()
+        assert a.api.Range(key=b"k").kvs[0].version == 2
 
 
 @pytest.mark.slow

@@ -301,6 +301,8 @@ int server_move_leader(struct server *s, uint64_t to)
 
     if (r == 0 && to != s->member_id)
         r = raft_transfer(s->raft, to);
+    if (r == 0 && to != s->member_id)
+        s->lead.handover.began_ns = server_now_ns(s);
     if (r == 0)
         server_turn_soon(s);
     return r;

@@ -238,7 +238,6 @@ static void resign_if_hung(struct server *s)
     const uint64_t to = next_leader(s);
     if (!to || server_move_leader(s, to) < 0)
         return;
-    s->lead.handover.began_ns = now_ns;
     log_warn("etcdserver", "leadership transfer starting", LOG_HEX("transferee-member-id", to),
              LOG_STR("reason", "a sync of the backend does not finish"));
 }
@@ -248,7 +247,9 @@ void server_hand_over_step(struct server *s)
     void (*done)(void *ctx) = s->lead.handover.done;
 
     resign_if_hung(s);
-    if (!done || (server_leads(s) &&
+    /* The writes that have arrived during the handover need the next leader. */
+    const bool is_over = !server_leads(s) && s->lead.id && list_empty(&s->held.proposals);
+    if (!done || (!is_over &&
                   server_now_ns(s) - s->lead.handover.began_ns < s->conf->election_ms * NS_PER_MS))
         return;
     s->lead.handover.done = NULL;

@@ -119,8 +119,16 @@ static void drop_abandoned(struct server *s)
     }
 }
 
+/* Whether we have begun to hand over the leadership less than an election timeout ago. */
+static bool is_handing_over(const struct server *s)
+{
+    const uint64_t began_ns = s->lead.handover.began_ns;
+
+    return began_ns && server_now_ns(s) - began_ns < s->conf->election_ms * NS_PER_MS;
+}
+
 /* We cannot tell whether the client of another member still waits, so its request does not outlast
- * our leadership. */
+ * our leadership by more than a handover. */
 static void drop_forwarded(struct server *s)
 {
     list_for_each (it, &s->held.proposals) {
@@ -182,7 +190,7 @@ void server_pass_held(struct server *s)
     if (list_empty(&s->held.proposals))
         return;
     raft_status(s->raft, &st);
-    if (st.leader != s->member_id)
+    if (st.leader != s->member_id && !is_handing_over(s))
         drop_forwarded(s);
     if (st.leader)
         drop_abandoned(s);
@@ -204,6 +212,17 @@ static bool log_is_crowded(const struct server *s)
                : s->proposals.n >= UNAPPLIED_MAX;
 }
 
+/* Nobody appends entries during a handover. They are in no log yet, so the next leader can have
+ * them. */
+static int hold_for_next_leader(struct server *s, const struct raft_message *m)
+{
+    int r = 0;
+
+    for (size_t i = 0; r == 0 && i < m->nentries; i++)
+        r = hold(s, FORWARDED, m->entries[i].type, m->entries[i].data);
+    return r;
+}
+
 int server_hear_proposals(struct server *s, const struct raft_message *m)
 {
     struct raft_message part = *m;
@@ -218,6 +237,8 @@ int server_hear_proposals(struct server *s, const struct raft_message *m)
         r = raft_step(s->raft, &part);
         if (r == -EBUSY)
             r = hold(s, FORWARDED, last->type, last->data);
+        else if (r == ERR_NO_LEADER && is_handing_over(s))
+            r = hold_for_next_leader(s, &part);
         part.entries = last + 1;
     }
     return r;
