@@ -116,6 +116,29 @@ def test_a_failed_test_entry_leaves_no_file(new_vault, tmp_path):
     resource.prlimit(v.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
 
 
+def test_a_rekey_returns_its_shares_although_the_log_has_no_room_for_the_response(new_vault, tmp_path):
+    v, log = new_vault(), tmp_path / "log"
+    v.command = lambda plain=v.command: ["sh", "-c", 'trap "" XFSZ; exec "$@"', "sh", *plain()]
+    v.start().init_and_unseal()
+    v.client.must(enable(v, log))
+    for limited in False, True:
+        nonce = v.client.write("sys/rekey/init", secret_shares=1, secret_threshold=1).json["nonce"]
+        for key in v.keys[:v.client.read("sys/seal-status").json["t"]]:
+            if limited:
+                # The log becomes the largest file, so that the limit does not hit the storage.
+                request = log.read_text().splitlines()[-4]
+                assert '"type":"request"' in request and "sys/rekey/update" in request
+                os.truncate(log, 1 << 30)
+                resource.prlimit(v.pid, resource.RLIMIT_FSIZE, ((1 << 30) + len(request) + 50, resource.RLIM_INFINITY))
+            done = v.client.write("sys/rekey/update", key=key, nonce=nonce)
+        assert done.status == 200, done.errors
+        v.keys = done.json["keys"]
+    assert v.client.read("sys/mounts").status == 500
+    v.stop()
+    log.unlink()
+    v.start().unseal()
+
+
 def test_logs_of_all_forms_are_continued(fresh, tmp_path):
     long = json.dumps({"auth": {"a": "x" * 50000}, "time": "2025", "type": "response"}, separators=(",", ":")) + "\n"
     for n, (content, options) in enumerate([

@@ -402,12 +402,17 @@ int rekey_update(struct request *rq)
     return r == NEEDS_AUTO_SEAL ? write_wrapped_root(rq) : r;
 }
 
-bool seal_warn_of_unconfirmed_rekey(struct request *rq)
+bool seal_response_has_new_shares(const struct request *rq)
 {
     const struct json *keys = json_get(rq->resp.data, "keys");
 
-    if (!rq->route || rq->route->write != rekey_update || !keys || !keys->n ||
-        json_get_bool(rq->resp.data, "verification_required", false))
+    return rq->route && rq->route->write == rekey_update && keys && keys->n &&
+           !json_get_bool(rq->resp.data, "verification_required", false);
+}
+
+bool seal_warn_of_unconfirmed_rekey(struct request *rq)
+{
+    if (!seal_response_has_new_shares(rq))
         return false;
     log_error("seal", "the storage has not confirmed a rekey: keep the old and the new key shares",
               LOG_STR("request_id", rq->id));

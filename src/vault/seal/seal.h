@@ -37,6 +37,8 @@ bool seal_was_rekeyed(const struct seal *s);
 /* Returns a public name for the stored unseal keys, which each rekey changes and which is the same
  * on all nodes. It is empty if the storage cannot be read. */
 struct slice seal_shares_id(struct request *rq);
+/* Whether the response has the only copy of shares that the request's commit puts in force. */
+bool seal_response_has_new_shares(const struct request *rq);
 /* Call this if the request's commit was not confirmed. If its response has new shares that may be
  * in force, it adds a warning and returns true. The response must then be sent all the same. */
 bool seal_warn_of_unconfirmed_rekey(struct request *rq);

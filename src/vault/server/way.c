@@ -518,6 +518,9 @@ static void tell_response(struct request *rq)
     if (audit_response(rq->vault->audit, rq, slice_str(failed ? first_error(rq) : "")) == 0)
         return;
     metric_add(COUNT_AUDIT_RESPONSE_FAILURE);
+    /* Without these shares nobody could unseal again. The devices have the request. */
+    if (!failed && seal_response_has_new_shares(rq))
+        return;
     rq->resp = (struct response){0};
     failure_answer(rq, REQ_UNAUDITED);
 }
