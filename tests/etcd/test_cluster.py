@@ -423,6 +423,23 @@ def test_a_forgotten_force_new_cluster_does_not_split_the_cluster(way_out):
         assert len(c.ctl(left).lines("member", "list")) == 1 and c.ctl(left).lines("get", "a") == ["a", "1"]
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("joins", [False, True])
+def test_a_force_new_cluster_from_the_first_start_does_not_split_the_cluster(joins):
+    """A new member may have got a copy of the survivor's settings."""
+    with Cluster(1) as c:
+        args = c[0].args
+        forced = [*args, "--force-new-cluster"]
+        c[0].args = args if joins else forced
+        c.start()
+        c.join(args=forced if joins else args)
+        c.ctl()("put", "a", "1")
+        c.wait_equal()
+        c[joins].stop()
+        c[joins].spawn()
+        assert c[joins].wait_exit() != 0 and "--force-new-cluster is still set" in c[joins].log
+
+
 def test_a_snapshot_becomes_a_cluster(tmp_path):
     saved = str(tmp_path / "saved")
     with Cluster(1) as old:

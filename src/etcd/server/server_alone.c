@@ -25,22 +25,21 @@ static char *forced_path_of(const struct server *s)
     return xasprintf("%s/member/forced", s->conf->data_dir);
 }
 
-/* A failure is only logged, because a full disk must not block the recovery. */
-static void record_forced(const char *path)
-{
-    const int r = file_write(AT_FDCWD, path, SLICE_EMPTY, 0600);
-
-    if (r < 0)
-        log_warn("etcdserver", "cannot record that this start had --force-new-cluster",
-                 LOG_STR("error", err_text(r)));
-}
-
-void server_forget_forced(const struct server *s)
+void server_record_forced(const struct server *s)
 {
     cleanup_free char *path = forced_path_of(s);
 
     /* If the file stays, a later refusal names it. */
-    (void)unlink(path);
+    if (!s->conf->force_new_cluster) {
+        (void)unlink(path);
+        return;
+    }
+    const int r = file_write(AT_FDCWD, path, SLICE_EMPTY, 0600);
+
+    /* A failure is only logged, because a full disk must not block the recovery. */
+    if (r < 0)
+        log_warn("etcdserver", "cannot record that this start had --force-new-cluster",
+                 LOG_STR("error", err_text(r)));
 }
 
 static int follow_change(void *ctx, const struct raft_entry *entry)
@@ -134,8 +133,6 @@ int server_stand_alone(struct server *s, const char *wal_dir, struct err *e)
     x.last = rec.last_index;
     if (r == 0)
         r = write_removal(&x, w, rec.meta.member_id, e);
-    if (r == 0)
-        record_forced(forced_path);
     wal_close(w);
     cluster_deinit(&x.cluster);
     buf_deinit(&x.frame);

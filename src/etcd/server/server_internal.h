@@ -510,8 +510,8 @@ int server_open_store(struct server *s, struct err *e);
 /* Before the log is opened for good: it will say that all others were removed. ERR_CONFIG if the
  * last start did that too, and members were added since. */
 int server_stand_alone(struct server *s, const char *wal_dir, struct err *e);
-/* Records that this start is without --force-new-cluster. */
-void server_forget_forced(const struct server *s);
+/* Records whether this start has --force-new-cluster, also if it is the member's first. */
+void server_record_forced(const struct server *s);
 void server_close_store(struct server *s);
 /* server_stored_members.c: fills s->cluster, which stays empty if the store is new. */
 int server_load_members(struct server *s, struct err *e);

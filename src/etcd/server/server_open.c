@@ -498,10 +498,10 @@ int server_open_member(struct server *s, struct err *e)
     s->readiness.agreed = version_of(s->cluster.version);
     if (r == 0 && c->force_new_cluster && wal_exists(wal))
         r = server_stand_alone(s, wal, e);
-    if (r == 0 && !c->force_new_cluster)
-        server_forget_forced(s);
     if (r == 0)
         r = open_log(s, wal, &first, e);
+    if (r == 0)
+        server_record_forced(s);
     if (r == 0)
         r = server_peers_open(s, s->peer_tls, e);
     s->writer = log_writer_new(s->machine, s->wal, server_log_done, s);
