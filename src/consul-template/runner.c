@@ -373,7 +373,7 @@ static int work(struct runner *r, struct err *e)
         return failure;
     failure = tend_child(r, e);
     if (failure == 0 && !r->told_ready && (!c->auto_auth || login_is_settled(r->login))) {
-        notify_send("READY=1");
+        notify_tell(NOTIFY_READY);
         r->told_ready = true;
     }
     return failure;

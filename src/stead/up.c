@@ -103,7 +103,7 @@ static void hear_ready(struct up *u)
             }
     if (!u->told && count_in(u, SERVICE_UP) + count_in(u, SERVICE_STOPPED) == u->chosen.n) {
         u->told = true;
-        notify_send(NOTIFY_READY);
+        notify_tell(NOTIFY_READY);
     }
 }
 

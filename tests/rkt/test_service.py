@@ -2,10 +2,12 @@
 import os
 import socket
 import struct
+import time
 
 import pytest
 
 from harness.images import aci
+from harness.notify import fill_queue
 from harness.pods import WAITS, Pods
 from harness.rkt import BUSYBOX, IN_VMS, TIMEOUT_S, children
 
@@ -121,6 +123,17 @@ def test_apps_that_say_when_they_are_ready_are_waited_for(rkt, manager, flags):
     assert manager.told(0) is None
     process.terminate()
     assert process.wait(60) == 0
+
+
+def test_a_busy_manager_is_told_once_it_has_room(rkt, manager):
+    queued = fill_queue(manager.env["NOTIFY_SOCKET"])
+    uuid = rkt.pod(one=[*RUN, "sleep", "100"])
+    process = rkt.start("run-prepared", "--net=none", uuid, env={**os.environ, **manager.env})
+    rkt("status", "--wait-ready", uuid)
+    time.sleep(1)
+    assert [manager.told(TIMEOUT_S) for _ in range(queued + 1)][-1] == ("READY=1", process.pid)
+    process.terminate()
+    process.wait(20)
 
 
 def test_who_cannot_be_told_is_named(rkt):

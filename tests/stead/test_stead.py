@@ -10,6 +10,7 @@ import time
 import pytest
 
 from harness.api import ROOT, Api
+from harness.notify import fill_queue
 from harness.ports import free_ports, free_row
 from harness.server import etcd_binary, inherited_environment, scratch_dir
 from harness.wait import PATIENCE_S
@@ -272,6 +273,16 @@ def test_a_service_manager_hears_when_all_services_serve(up):
         up.wait_serving()
         up.process.send_signal(signal.SIGTERM)
         assert manager.recv(100) == b"STOPPING=1"
+
+
+def test_a_busy_service_manager_hears_it_too(up):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(str(up.dir / "notify"))
+        manager.settimeout(20)
+        queued = fill_queue(up.dir / "notify")
+        up.start(NOTIFY_SOCKET=str(up.dir / "notify")).wait_serving()
+        time.sleep(0.5)
+        assert [manager.recv(100) for _ in range(queued + 1)][-1] == b"READY=1"
 
 
 def test_vault_serves_where_its_settings_say(up):

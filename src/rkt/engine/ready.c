@@ -104,6 +104,11 @@ static void tell(const char *state, const char *verb)
     if (!manager)
         return;
     int r = setenv(SOCKET_ENV, manager, 1) < 0 ? -errno : notify_send(state);
+    /* The queue of a busy manager is full, and only notify_tell waits for room. */
+    if (r == -EAGAIN && strcmp(state, NOTIFY_READY) == 0) {
+        notify_tell(state);
+        r = 0;
+    }
     notify_forget();
     if (r < 0)
         fprintf(stderr, "run: cannot tell \"%s\" that the pod %s: %s\n", manager, verb,
