@@ -198,6 +198,15 @@ class TestWithPuppet:
             assert ("did not start: see 'journalctl -u stead-apply@nightly'" if unit else '"changed":1') in stored
         assert '"changed"' not in stored
 
+    @pytest.mark.parametrize("mistake", ["--facts gone.json", ""])
+    def test_a_timer_that_cannot_start_leaves_the_reports_of_other_nodes(self, apply, fresh, mistake):
+        apply.env["STEAD_CLIENT_SETTINGS"] = str(apply.write("client.env", f"ETCD_ENDPOINTS={fresh.url}\n"))
+        for node, status in ("a", 2), ("b", 0):
+            apply.manifest("file { '~/a': content => a, tag => web }", f"--certname {node} --storeconfigs --tags web", status=status)
+        apply.env["STEAD_APPLY_UNIT"] = "nightly"
+        apply.manifest("file { '~/a': content => a }", f"--certname b --storeconfigs --tags web {mistake}", status=1)
+        assert ["did not start" in Ctl(fresh)("get", f"/stead/apply-hosts/reports/site.web/{node}") for node in "ab"] == [False, True]
+
     def test_nodes_collect_what_others_have_exported(self, apply, hosts, fresh):
         apply.env["STEAD_CLIENT_SETTINGS"] = str(apply.write("client.env", f"ETCD_ENDPOINTS={fresh.url}\n"))
         text = """define member($port) { file { "~/$title": content => "$port" } }

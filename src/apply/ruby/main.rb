@@ -10,7 +10,7 @@ module Stead
         Log.open
         return Stead.write_file('-', "stead-apply #{VERSION}\n") || 0 if flags['version']
 
-        @command_line = [words, flags]
+        @command_line = [words, flags, targets]
         @reports = []
         @options = Options.check(words, flags)
         roster = Stead.roster if @options['fleet']
@@ -85,12 +85,21 @@ module Stead
       def store_failed_start
         unit = ENV['STEAD_APPLY_UNIT'] or return
         attempt('store the reports') do
-          options = Options.named(*@command_line)
+          words, flags, targets = @command_line
+          options = Options.named(words, flags)
           next unless options['name'] && (options['fleet'] || options['storeconfigs'])
 
-          store = Store.new(options, options['fleet'] && Stead.roster)
-          store.fail_all("the run did not start: see 'journalctl -u stead-apply@#{unit}' on #{Options.host_name}")
+          roster = options['fleet'] && Stead.roster
+          message = "the run did not start: see 'journalctl -u stead-apply@#{unit}' on #{Options.host_name}"
+          Store.new(options, roster).fail_all(message, meant_nodes(options, targets, roster))
         end
+      end
+
+      # Other runs may store reports of other nodes under the same name. Returns nil if the mistake is in the choice of the nodes.
+      def meant_nodes(options, targets, roster)
+        Options.machines(options, targets, roster).map { |machine| machine['name'] }
+      rescue Failure
+        nil
       end
 
       def next_batch

@@ -40,9 +40,10 @@ module Stead
       Stead.etcd_put(items)
     end
 
-    # Replaces each report that is stored under this name with an error.
-    def fail_all(message)
+    # Replaces the stored reports of these nodes with an error. With nil, it replaces each one that is stored under this name.
+    def fail_all(message, meant)
       nodes = Stead.etcd_list(@reports).keys.select { |node| @keys.nil? || @keys.key?(node) }
+      nodes &= meant if meant
       save(nodes.map { |node| { 'node' => node, 'time_s' => Time.now.to_i, 'error' => message } }) if nodes.any?
     end
 
