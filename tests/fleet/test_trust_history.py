@@ -2,6 +2,7 @@
 
 AUDIT_MACHINES=1000 AUDIT_DAYS=365 pytest -s -k costs gives the figures in docs/formats/audit-ledger.md.
 """
+import hashlib
 import json
 import os
 import shutil
@@ -98,3 +99,19 @@ def test_the_costs_of_many_machines() -> None:
         print(f"bytes in etcd: {sizes}\n{a.sh('du -sm /var/lib/stead-fleet/logs/*/')}")
         assert a.sh("stead trust audit | grep -c '^Machine'") == str(machines)
         assert sizes["ledger"] < 800 * machines + 600 * (days + 1) and sizes["checkpoints"] < 200 * machines and sizes["policies"] < 33 << 20
+
+
+@pytest.mark.slow
+def test_checkpoints_are_shared_while_an_old_policy_is_missing() -> None:
+    with machines_with_tpms("a", certified=False) as (a,):
+        a.tpm.path.chmod(0o666)
+        signed_policy(a, "one", a)
+        Fleet(a, "--services=none --trusted --policy policy --policy-key public --allow-unencrypted")
+        a.sh("stead trust sign policy --key key; stead trust apply policy; stead trust audit --refresh; systemctl stop stead-fleet")
+        oldest = min(a.root.glob("var/lib/stead-fleet/logs/policies/*"))
+        digest = hashlib.sha256(oldest.read_bytes()).hexdigest()
+        oldest.unlink()
+        a.sh(f"stead etcdctl del /stead/trust/policies/{digest}; stead etcdctl del --prefix /stead/trust/checkpoints/")
+        a.sh(f"systemctl start stead-fleet; stead rkt log record --source=test /a={'ab' * 32}")
+        a.until("stead trust audit --refresh || true; stead status | grep 'an old policy is missing'")
+        assert "/checkpoints/a." in a.sh("stead etcdctl get --prefix /stead/trust/checkpoints/")

@@ -43,6 +43,7 @@ struct run {
     struct log_terms terms;
     struct ledger ledger;
     struct json *checkpoints; /* What ledger_get_checkpoints gives, or NULL without etcd. */
+    bool lacks_policy;        /* The ledger is up to date, but an old policy's file is missing. */
     struct log_peers peers;
     struct log_turn *turns;
     size_t n_turns;
@@ -68,7 +69,9 @@ static int update_ledger(struct run *run, struct err *e)
     const int r = ledger_update(run->f, l, e);
     run->terms.ledger_seq = l->n;
     run->terms.ledger_hash = ledger_hash(l, l->n);
-    return r;
+    /* A policy may be lost for good, and the checkpoints do not depend on it. */
+    run->lacks_policy = r == ERR_NOT_FOUND;
+    return run->lacks_policy ? 0 : r;
 }
 
 /* --- the copies of other servers --- */
@@ -323,7 +326,7 @@ static int copy_all(struct run *run, struct err *ledger_failure, struct err *e)
     }
     shared = shared ?: store_checkpoints(run, ledger_failure);
     /* An etcd without a quorum has a warning of its own. */
-    if (shared == 0 || fleet_is_transient(shared))
+    if (shared == 0 ? !run->lacks_policy : fleet_is_transient(shared))
         *ledger_failure = (struct err){0};
     return r;
 }
