@@ -87,6 +87,18 @@ def test_after_a_rekey_the_new_keys_are_needed_once(server):
     server.sh("stead ready --to-stop")
 
 
+def test_a_rekey_is_still_reported_after_vault_has_restarted(server):
+    rekey(server, 2)
+    server.sh("systemctl stop stead-fleet; systemctl restart stead-vault")
+    for key in server.fleet.keys[:2]:
+        server.fleet.vault(server, f"operator unseal {key}")
+    server.sh("systemctl start stead-fleet")
+    server.until("stead ready")
+    assert "would stay sealed" in refusal(server, "stead ready --to-stop") and "has been rekeyed" in server.sh("stead status", status=1)
+    server.fleet.unseal(server)
+    server.until("stead status && stead ready --to-stop")
+
+
 def test_turning_it_off_removes_the_keys(server):
     assert "true or false" in refusal(server, "stead config set auto-unseal yes")
     server.sh(f"stead config set auto-unseal false; test ! -e {COPY}; systemctl restart stead-vault")

@@ -65,8 +65,8 @@ int vault_get_shares(struct fleet *f, struct json **ret, struct err *e);
 /* Returns 1 if vault keeps shares and has not been rekeyed since they were stored, 0 if that is not
  * certain, or a failure. So vault_put_shares must get only shares that have just proved right. */
 int vault_has_current_shares(struct fleet *f, struct err *e);
-/* Returns ERR_SEALED if this server's vault has done a rekey and still keeps the old shares, 0, or
- * a failure. health is its response to sys/health with check_states. */
+/* Returns ERR_SEALED if vault has been rekeyed since this server's boot and still keeps the old
+ * shares, 0, or a failure. health is its response to sys/health with check_states. */
 int vault_check_rekey(struct fleet *f, const struct json *health, struct err *e);
 /* Checks that vault keeps the shares, without reading them. Returns 0, ERR_NOT_FOUND if vault
  * should keep them and does not, or a failure. */

@@ -92,6 +92,11 @@ static int store_shares(struct fleet *f, const struct recovery *how, struct err 
     return r;
 }
 
+int recover_shares(struct fleet *f, const struct recovery *how, struct err *e)
+{
+    return root_token_revoke(f, e) ?: store_shares(f, how, e);
+}
+
 static int rotate(struct fleet *f, void *unused, struct err *e)
 {
     int r = registry_refresh(f, NULL, e) ?: rotate_is_needed(f, e);

@@ -21,5 +21,7 @@ struct recovery {
 /* Repairs the fleet from a server whose vault is unsealed, and prints what it repairs. Returns 0 or
  * a failure. */
 int recover_fleet(struct fleet *f, const struct recovery *how, struct err *e);
+/* Does only the part of recover_fleet that brings the stored unseal keys up to date. */
+int recover_shares(struct fleet *f, const struct recovery *how, struct err *e);
 
 #endif

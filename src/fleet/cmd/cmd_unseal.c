@@ -83,17 +83,17 @@ static int get_shares(struct fleet *f, void *unsealing, const struct json **ret,
 static int recover(struct fleet *f, void *unsealing, struct err *e)
 {
     const struct unsealing *u = unsealing;
+    const struct recovery how = {get_shares, unsealing};
     const struct machine *own = roster_find_key(&f->roster, f->self.key);
 
     /* A server that is suspended or being removed has lost its vault login on purpose, so nothing
      * is repaired. */
     if (own && (own->removing || machine_is_suspended(own)))
         return 0;
-    /* On a joining server only the shares are stored, since the join sets up the rest. Shares that
-     * have just unsealed a vault are the current ones, also after a rekey. */
+    /* On a joining server only the shares are stored, since the join sets up the rest. */
     if (f->stage != STAGE_MEMBER)
-        return u->opened ? vault_put_shares(f, u->shares, e) : 0;
-    return recover_fleet(f, &(struct recovery){get_shares, unsealing}, e);
+        return u->opened ? recover_shares(f, &how, e) : 0;
+    return recover_fleet(f, &how, e);
 }
 
 /* With manual unsealing, a vault that does not serve yet is only a warning, because it may have to
