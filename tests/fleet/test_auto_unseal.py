@@ -122,4 +122,9 @@ def test_a_tpm_keeps_the_keys_off_the_disk_in_any_boot_state(server):
     wait_problem(server, "auto-unseal: seal the unseal keys with the TPM")
     assert "the TPM is gone" in refusal(server, "rm /etc/stead/tpm; stead config set auto-unseal true")
     assert server.sh(f"cat {COPY}") == copy
-    server.sh(f"stead leave --end-fleet; test ! -e {COPY}")
+
+
+def test_leaving_removes_the_copy_and_what_interrupted_work_has_left(server):
+    server.sh("cd /var/lib/stead-fleet; for dir in backup.part logs.part logs.incoming; do mkdir $dir; touch $dir/part; done")
+    server.sh("stead leave --end-fleet")
+    assert server.sh("ls -A /var/lib/stead-fleet") == ""

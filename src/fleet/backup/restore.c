@@ -132,7 +132,7 @@ static int make_data_dir(struct fleet *f, const struct restoring *from, const ch
 /* A failure is only a warning, because the fleet works without the copies of its logs. */
 static void restore_logs(struct fleet *f, const struct restoring *from)
 {
-    const char *scratch = STATE_DIR "/logs.part";
+    const char *scratch = LOG_RESTORE_DIR;
     struct err e = {0};
     int r = file_remove_tree(AT_FDCWD, scratch, &e) ?: unpack(f, from, ARCHIVE_LOGS, scratch, &e);
 

@@ -12,6 +12,9 @@
 #include "fleet/core/identity.h"
 #include "fleet/fleet.h"
 
+/* The snapshots of an encrypted backup wait here, because --dir may be on another machine. */
+#define SNAPSHOTS_DIR STATE_DIR "/backup.part"
+
 /* Saves a snapshot of this server's etcd member. */
 int snapshot_save_etcd(struct fleet *f, const char *dir, bool without_leader, struct err *e);
 int snapshot_verify_etcd(struct fleet *f, const char *dir, int64_t *ret_revision, struct err *e);

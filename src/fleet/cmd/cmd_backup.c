@@ -27,10 +27,8 @@
 #include "fleet/trust/trust.h"
 
 #define DEFAULT_DIR "/var/backups/stead"
-/* The snapshots of an encrypted backup wait here, because --dir may be on another machine. */
-#define LOCAL_SCRATCH STATE_DIR "/backup.part"
-#define DIGIT2        "[0-9][0-9]"
-#define TIME_GLOB     DIGIT2 DIGIT2 DIGIT2 DIGIT2 "T" DIGIT2 DIGIT2 DIGIT2 "Z"
+#define DIGIT2      "[0-9][0-9]"
+#define TIME_GLOB   DIGIT2 DIGIT2 DIGIT2 DIGIT2 "T" DIGIT2 DIGIT2 DIGIT2 "Z"
 /* A backup leaves this much disk space free. etcd and vault refuse writes below 64 MiB, and they
  * may share the disk with the backups. */
 #define SPARE_BYTES (UINT64_C(128) * 1024 * 1024)
@@ -62,7 +60,7 @@ struct backup {
     const char *dir;
     const char *prefix;  /* The common prefix of the names of this server's backups. */
     const char *staging; /* A directory in dir, which has the file until it is verified. */
-    const char *scratch; /* The directory for the snapshots: staging, or LOCAL_SCRATCH. */
+    const char *scratch; /* The directory for the snapshots: staging, or SNAPSHOTS_DIR. */
     const struct encryption_key *key;
     struct manifest manifest;
     const char *name;
@@ -304,12 +302,12 @@ static int attempt(struct fleet *f, void *backup, struct err *e)
     struct backup *b = backup;
     /* A backup that was killed may have left its directories behind. */
     int r =
-        file_remove_tree(AT_FDCWD, b->staging, e) ?: file_remove_tree(AT_FDCWD, LOCAL_SCRATCH, e);
+        file_remove_tree(AT_FDCWD, b->staging, e) ?: file_remove_tree(AT_FDCWD, SNAPSHOTS_DIR, e);
 
     r = r ?: check_member(f, b, e);
     if (r < 0)
         return r;
-    b->scratch = b->key ? LOCAL_SCRATCH : b->staging;
+    b->scratch = b->key ? SNAPSHOTS_DIR : b->staging;
     if (mkdir(b->staging, 0700) < 0)
         return err_set(e, -errno, "make %s", b->staging);
     if (b->key && mkdir(b->scratch, 0700) < 0)

@@ -1,7 +1,9 @@
 #include "fleet/machine/found.h"
 #include "fleet/machine/leave.h"
 
+#include "base/file.h"
 #include "fleet/backup/backup_timer.h"
+#include "fleet/backup/snapshot.h"
 #include "fleet/balancer/balancer.h"
 #include "fleet/client/api.h"
 #include "fleet/config/fetch.h"
@@ -14,6 +16,8 @@
 #include "fleet/status/apps.h"
 #include "fleet/status/baseline.h"
 #include "fleet/status/probe.h"
+#include "fleet/trust/log_backup.h"
+#include "fleet/trust/log_peer.h"
 #include "fleet/trust/time_floor.h"
 
 /* How long the check before leaving is retried. An election passes within this time, and a new
@@ -63,10 +67,14 @@ int leave_forget(struct fleet *f, const void *ctx, struct err *e)
     static const char *const files[] = {BACKUP_RECORD_FILE, APPS_FILE,          BASELINE_FILE,
                                         PORTS_FILE,         TEMPORARY_CA_FILE,  SEAL_KEY_FILE,
                                         AUTO_UNSEAL_FILE,   CONFIG_LOOKED_FILE, TIME_FLOOR_FILE};
+    /* Work that was interrupted leaves these, and only its next run would remove them. */
+    static const char *const dirs[] = {SNAPSHOTS_DIR, LOG_RESTORE_DIR, INCOMING_DIR};
     int r = balancer_end(f, e) ?: webhook_forget(e) ?: found_forget_keys(e);
 
     for (size_t i = 0; r == 0 && i < ARRAY_LEN(files); i++)
         r = fleet_remove_file(files[i], e);
+    for (size_t i = 0; r == 0 && i < ARRAY_LEN(dirs); i++)
+        r = file_remove_tree(AT_FDCWD, dirs[i], e);
     return r ?: cert_remove_all(f, e) ?: fleet_set_stage(f, STAGE_NONE, e);
 }
 

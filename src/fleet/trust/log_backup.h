@@ -8,6 +8,9 @@
 
 #include "fleet/fleet.h"
 
+/* A restore unpacks the copies here. */
+#define LOG_RESTORE_DIR STATE_DIR "/logs.part"
+
 /* Writes this server's ledger and copies to a new tar.gz file. Of large copies it takes the newest
  * segments. It returns -ENOSPC unless the file fits on its disk twice, beside `spare` bytes, and
  * ERR_IN_USE if the copies stay locked. */

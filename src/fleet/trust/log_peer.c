@@ -6,9 +6,6 @@
 #include "fleet/trust/log_copy.h"
 #include "fleet/trust/log_review.h"
 
-/* This directory has the layout of COPIES_DIR, for copies that are not complete or verified yet. */
-#define INCOMING_DIR STATE_DIR "/logs.incoming"
-
 static bool is_segment_name(const char *name)
 {
     for (enum copy_kind k = 0; k < LOG_KINDS; k++) {

@@ -10,6 +10,9 @@
 #include "fleet/fleet.h"
 #include "fleet/trust/ledger.h"
 
+/* This directory has the layout of COPIES_DIR, for copies that are not complete or verified yet. */
+#define INCOMING_DIR STATE_DIR "/logs.incoming"
+
 /* A request with a `machine` gets that copy's `record`, and its `files` with their sizes. With a
  * `file` and an offset `from`, it gets up to LOG_PART_BYTES as `data`. A request with the file name
  * of a `policy` gets its `text`, which is empty if the server lacks it. */
