@@ -2,9 +2,9 @@
 
 #include "base/crc32c.h"
 #include "base/rfc3339.h"
+#include "kube/service.h"
 
-#define RESERVATION       "%s.%s.%zu"
-#define RANGES_ANNOTATION "service.beta.kubernetes.io/load-balancer-source-ranges"
+#define RESERVATION "%s.%s.%zu"
 
 /* Copies a DNS label. Any label that is accepted needs no escaping in JSON or in a URL. */
 static bool copy_label(char out[static LABEL_SIZE], const struct json *metadata, const char *key)
@@ -50,8 +50,7 @@ void *service_parse(void *conf, const struct json *object)
     s->local = slice_eq_str(json_get_str(spec, "externalTrafficPolicy"), "Local");
     s->needs_both = slice_eq_str(json_get_str(spec, "ipFamilyPolicy"), "RequireDualStack");
     s->has_request = json_get_str(spec, "loadBalancerIP").n > 0;
-    s->has_ignored_ranges = json_get_str(json_get(metadata, "annotations"), RANGES_ANNOTATION).n &&
-                            !json_get(spec, "loadBalancerSourceRanges");
+    s->has_ignored_ranges = kube_service_has_ignored_ranges(object);
     s->request = address_at(spec, "loadBalancerIP");
     s->families[0] = families && families->first ? family_named(families->first->text) : AF_INET;
     if (families && families->n > 1)
@@ -135,8 +134,7 @@ static void keep_reservation(struct allocation *al, struct assignment *as)
 static void refuse_ignored_ranges(struct allocation *al, struct assignment *as)
 {
     if (as->service->ours && as->service->has_ignored_ranges)
-        as->problem = "the annotation " RANGES_ANNOTATION
-                      " has no effect; put the ranges into spec.loadBalancerSourceRanges";
+        as->problem = KUBE_IGNORED_RANGES_TEXT;
 }
 
 static bool has_room(const struct allocation *al, struct assignment *as)

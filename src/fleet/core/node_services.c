@@ -6,10 +6,10 @@
 #include "fleet/core/kube_rules.h"
 #include "fleet/core/names.h"
 #include "fleet/core/verdict.h"
+#include "kube/service.h"
 
-#define CONDITION         "stead/NodeAddresses"
-#define WEB_PORTS         "80/TCP,443/TCP"
-#define RANGES_ANNOTATION "service.beta.kubernetes.io/load-balancer-source-ranges"
+#define CONDITION "stead/NodeAddresses"
+#define WEB_PORTS "80/TCP,443/TCP"
 
 /* SSH and the fleet need these ports, even at a moment when nothing listens there. */
 static const unsigned reserved_ports[] = {22,
@@ -253,12 +253,8 @@ static const char *decide(const struct planner *p, const struct json *service, s
     const struct json *spec = json_get(service, "spec");
 
     *ret = NULL;
-    /* A Service with source ranges only in the annotation is refused. kube-proxy reads only the
-     * field in the spec, so the Service would be open to everybody. */
-    if (json_get_str(json_get(json_get(service, "metadata"), "annotations"), RANGES_ANNOTATION).n &&
-        !json_get(spec, "loadBalancerSourceRanges"))
-        return "the annotation " RANGES_ANNOTATION
-               " has no effect; put the ranges into spec.loadBalancerSourceRanges";
+    if (kube_service_has_ignored_ranges(service))
+        return KUBE_IGNORED_RANGES_TEXT;
     json_each (port, json_get(spec, "ports")) {
         const char *refusal = check_port(p, service, port);
         if (refusal)
