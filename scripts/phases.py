@@ -17,9 +17,10 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 COSTS = "tests/costs"
 RECORD = "tests/record.json"
 ALLOWED_SKIPS = "tests/allowed-skips"
-# These say how tests are planned and judged afterwards. A change of them outdates no result.
+PAGE = "docs/tested.md"
+# These say how tests are planned, and how they are judged and reported afterwards. A change of them outdates no result.
 # The name of the record also covers its temporary copy.
-NO_INPUTS = (RECORD, COSTS, ALLOWED_SKIPS)
+NO_INPUTS = (RECORD, COSTS, ALLOWED_SKIPS, PAGE)
 # Only the linters read these.
 ONLY_LINTED = (".ci/", "bench/")
 # These lie among the tests of one part, and those of other parts use them too.

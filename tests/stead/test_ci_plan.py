@@ -274,6 +274,25 @@ def test_a_skip_is_recorded_and_only_a_listed_one_is_a_pass_for_a_release(repo, 
     assert (reason in repo.run("scripts/record").stdout) == bool(status)
 
 
+def test_the_page_says_what_each_phase_lacks_and_outdates_none(passed):
+    def rows():
+        passed.run("scripts/record", "page").check_returncode()
+        text = (passed.dir / "docs/tested.md").read_text()
+        assert text.startswith("Before.\n") and text.endswith("After.\n")
+        return re.search(r"\d+ of \d+ phases", text)[0], dict(re.findall(r"^\| `(.*)` \|[-\d ]*\| (.*) \|$", text, re.M))
+
+    passed.write({"docs/tested.md": "Before.\n<!-- From here on made by scripts/record. -->\n<!-- Up to here made by scripts/record. -->\nAfter.\n"})
+    assert rows() == ("5 of 5 phases", dict.fromkeys(EVERY, "2 | 0 | passed")) and passed.due() == []
+    record = passed.record()
+    record["lib-asan"]["skips"], record["vm-2of2"] = {"PEER_X names nothing": 3}, record["whole"]
+    passed.write({"src/two/b.c": "", "tests/record.json": json.dumps(record),
+                  "tests/costs": "os 1 2 2 - all\nvm-1of2 1 2 2 - all\nvm-2of2 1 2 2 - all\n" + SMALL})
+    assert rows() == ("1 of 7 phases", {
+        "os": "| | no pass is recorded", "vm": "2 | 0 | only 1 of its 2 parts have passed", "one-asan": "2 | 0 | passed",
+        "lib-asan": "2 | 3 | passed, but has left out tests",
+        **dict.fromkeys(["lint", "whole", "two-asan"], "2 | 0 | passed before the last changes")})
+
+
 @pytest.mark.slow
 def test_a_release_goes_on_where_it_was_stopped_and_builds_packages_only_at_the_end(repo):
     repo.write({"build/one-asan": """bash -c 'trap "exit 2" INT; kill -INT 0; sleep 60'""", "build/lint": "false"})
