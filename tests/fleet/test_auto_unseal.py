@@ -87,12 +87,15 @@ def test_after_a_rekey_the_new_keys_are_needed_once(server):
     server.sh("stead ready --to-stop")
 
 
-def test_a_rekey_is_still_reported_after_vault_has_restarted(server):
+def test_a_rekey_is_still_reported_after_a_reboot(server):
+    """The agent is kept off, because its attempts with the old keys would discard the operator's first key."""
     rekey(server, 2)
-    server.sh("systemctl stop stead-fleet; systemctl restart stead-vault")
+    server.sh("systemctl mask --now stead-fleet")
+    server.reboot()
+    server.until("stead vault status | grep 'Sealed *true'")
     for key in server.fleet.keys[:2]:
         server.fleet.vault(server, f"operator unseal {key}")
-    server.sh("systemctl start stead-fleet")
+    server.sh("systemctl unmask stead-fleet; systemctl start stead-fleet")
     server.until("stead ready")
     assert "would stay sealed" in refusal(server, "stead ready --to-stop") and "has been rekeyed" in server.sh("stead status", status=1)
     server.fleet.unseal(server)

@@ -15,9 +15,8 @@
 #define PROBE_TIMEOUT_MS 1500
 #define SHARES_NAME      "unseal"
 #define SHARES_PATH      VAULT_STORE "/" SHARES_NAME
-/* With the fleet's ID appended, this file has the last "shares_id" for which the stored unseal keys
- * counted as current. */
-#define RENEWED_FILE RUN_DIR "/shares-renewed."
+/* A report has to be gathered within six seconds, even if the active vault hangs. */
+#define REKEY_CHECK_NS (3 * NS_PER_S)
 
 static int failure_of(struct fleet *f, const char *path, int status, const struct json *response,
                       struct err *e)
@@ -307,24 +306,25 @@ int vault_has_current_shares(struct fleet *f, struct err *e)
 int vault_check_rekey(struct fleet *f, const struct json *health, struct err *e)
 {
     const char *id = text_member(&f->a, health, "shares_id"), *renewed = "";
-    const char *file = text_fmt(&f->a, RENEWED_FILE "%s", f->roster.settings.id);
     const bool has_rekeyed = json_get_bool(health, "rekeyed", false);
 
     if (f->roster.settings.manual_unseal || (!*id && !has_rekeyed))
         return 0;
     /* The file spares each report an audited read. It also reveals a rekey that this process of
      * vault does not know of, because an earlier one or another server has done it. */
-    const bool has_file = fleet_read_file(f, file, &renewed, NULL) == 0;
+    const bool has_file = fleet_read_file(f, SHARES_ID_FILE, &renewed, NULL) == 0;
     if (has_file && *id && strcmp(renewed, id) == 0)
         return 0;
+    f->vault_deadline_ns = clock_mono_ns(&clock_system) + REKEY_CHECK_NS;
     const int r = has_file || has_rekeyed ? has_shares_of(f, id, e) : 1;
+    f->vault_deadline_ns = 0;
     if (r < 0)
         return err_wrap(e, r, "check the stored unseal keys after a rekey");
     if (r == 0)
         return err_say(e, ERR_SEALED,
                        "vault has been rekeyed, so the stored unseal keys no longer unseal it: "
                        "type 'stead unseal' with the new keys");
-    (void)fleet_write_file(f, file, id, 0600, NULL, NULL);
+    (void)fleet_write_file(f, SHARES_ID_FILE, id, 0600, NULL, NULL);
     return 0;
 }
 

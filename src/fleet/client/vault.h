@@ -10,6 +10,9 @@
 #include "fleet/core/quorum.h"
 #include "fleet/fleet.h"
 
+/* This file has the last "shares_id" for which the stored unseal keys counted as current. */
+#define SHARES_ID_FILE STATE_DIR "/shares-id"
+
 #define VAULT_UNIT  "stead-vault"
 #define VAULT_AUTH  "auth/stead"
 #define VAULT_PKI   "stead-pki"
@@ -65,8 +68,8 @@ int vault_get_shares(struct fleet *f, struct json **ret, struct err *e);
 /* Returns 1 if vault keeps shares and has not been rekeyed since they were stored, 0 if that is not
  * certain, or a failure. So vault_put_shares must get only shares that have just proved right. */
 int vault_has_current_shares(struct fleet *f, struct err *e);
-/* Returns ERR_SEALED if vault has been rekeyed since this server's boot and still keeps the old
- * shares, 0, or a failure. health is its response to sys/health with check_states. */
+/* Returns ERR_SEALED if vault has been rekeyed and still keeps the old shares, 0, or a failure.
+ * health is its response to sys/health with check_states. */
 int vault_check_rekey(struct fleet *f, const struct json *health, struct err *e);
 /* Checks that vault keeps the shares, without reading them. Returns 0, ERR_NOT_FOUND if vault
  * should keep them and does not, or a failure. */

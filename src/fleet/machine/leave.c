@@ -6,6 +6,7 @@
 #include "fleet/backup/snapshot.h"
 #include "fleet/balancer/balancer.h"
 #include "fleet/client/api.h"
+#include "fleet/client/vault.h"
 #include "fleet/config/fetch.h"
 #include "fleet/network/closed_firewall.h"
 #include "fleet/machine/auto_unseal.h"
@@ -66,7 +67,8 @@ int leave_forget(struct fleet *f, const void *ctx, struct err *e)
 {
     static const char *const files[] = {BACKUP_RECORD_FILE, APPS_FILE,          BASELINE_FILE,
                                         PORTS_FILE,         TEMPORARY_CA_FILE,  SEAL_KEY_FILE,
-                                        AUTO_UNSEAL_FILE,   CONFIG_LOOKED_FILE, TIME_FLOOR_FILE};
+                                        AUTO_UNSEAL_FILE,   CONFIG_LOOKED_FILE, TIME_FLOOR_FILE,
+                                        SHARES_ID_FILE};
     /* Work that was interrupted leaves these, and only its next run would remove them. */
     static const char *const dirs[] = {SNAPSHOTS_DIR, LOG_RESTORE_DIR, INCOMING_DIR};
     int r = balancer_end(f, e) ?: webhook_forget(e) ?: found_forget_keys(e);
