@@ -76,8 +76,12 @@ struct ctl_flags ctl_patient_flags(const struct ctl *ctl)
 {
     struct ctl_flags patient = *ctl->flags;
 
-    if (!opt_given(ctl->set, "command-timeout"))
-        patient.command_timeout_ns = 0;
+    if (opt_given(ctl->set, "command-timeout"))
+        return patient;
+    /* A slow handshake keeps the time that the command's timeout would have given it. */
+    if (!patient.dial_timeout_given)
+        patient.dial_timeout_ns = MAX(patient.dial_timeout_ns, patient.command_timeout_ns);
+    patient.command_timeout_ns = 0;
     return patient;
 }
 

@@ -40,3 +40,13 @@ def test_etcdctl_waits_for_a_slow_handshake_unless_it_is_given_a_dial_timeout(ne
         ctl.flags = ["--endpoints=" + ",".join([relay.target] * count), "--command-timeout=15s", *flags]
         done = ctl.run("put", "k", "v")
     assert done.returncode == status, done.stderr
+
+
+@pytest.mark.slow
+def test_a_command_without_a_time_limit_waits_for_a_slow_handshake_too(new_server):
+    server = new_server().start()
+    with SlowStart(server.port) as relay:
+        ctl = Ctl(server, our_etcdctl())
+        ctl.flags = [f"--endpoints={relay.target}"]
+        done = ctl.run("defrag")
+    assert done.returncode == 0, done.stderr
