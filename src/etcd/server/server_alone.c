@@ -95,11 +95,12 @@ static int write_removal(struct removal *x, struct wal *w, uint64_t self, struct
                        "--force-new-cluster: this member was removed from its cluster; start one "
                        "that belongs to it");
     if (access(x->forced_path, F_OK) == 0)
-        return err_say(e, ERR_CONFIG,
-                       "--force-new-cluster is still set, and members were added since it took "
-                       "effect. Remove it from the settings. To go on without those members too, "
-                       "delete '%s' instead",
-                       x->forced_path);
+        return err_say(
+            e, ERR_CONFIG,
+            "--force-new-cluster is still set, as at the last start, and the cluster has "
+            "other members. Remove it from the settings. To go on without them, "
+            "delete '%s' instead",
+            x->forced_path);
     wal_frame_begin(&x->frame);
     int r = add_changes(x, self);
     if (r < 0)

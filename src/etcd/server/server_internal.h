@@ -508,7 +508,7 @@ int server_check_data(const struct server *s, struct err *e);
 /* The store in snap_dir with what is kept of it in memory; also in the place of another one. */
 int server_open_store(struct server *s, struct err *e);
 /* Before the log is opened for good: it will say that all others were removed. ERR_CONFIG if the
- * last start did that too, and members were added since. */
+ * last start had the flag too, and the cluster has other members. */
 int server_stand_alone(struct server *s, const char *wal_dir, struct err *e);
 /* Records whether this start has --force-new-cluster, also if it is the member's first. */
 void server_record_forced(const struct server *s);
