@@ -5,8 +5,8 @@ import random
 import socket
 
 # By default, Linux gives clients the ports from 32768 to 60999. So no client's socket, of which other tests have thousands, takes
-# one of these.
-PORTS = range(61000, 65536)
+# one of these. The last port is left out, because a test may name the one after its own.
+PORTS = range(61000, 65535)
 # What keeps other tests from taking a port: a socket that does not listen. Connections are refused, and a
 # server may listen there all the same (with SO_REUSEADDR, as all of them). The test of the oldest has long ended.
 HELD = collections.deque(maxlen=64)
