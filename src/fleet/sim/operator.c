@@ -309,7 +309,7 @@ static bool mend_all(struct world *w, unsigned pass)
      * unseal` advises. */
     for (size_t i = 0; pass > HEAL_PASSES / 2 && i < LIFE_SERVERS; i++)
         if (w->data.records[i].removing && w->data.vault[i].voter)
-            (void)model_unseal(w, &w->hosts[i]);
+            unseal(w, &w->hosts[i]);
     return done;
 }
 
