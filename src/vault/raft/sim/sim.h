@@ -124,6 +124,7 @@ struct sim {
     struct sim_event **events; /* The pending events, as a heap with the soonest first. */
     size_t nevents, events_capacity;
     uint64_t members_made, served_ns;
+    uint64_t lossy_id; /* The ID of a member that loses many of its messages, or 0. */
     struct sim_totals totals;
 
     /* The following fields are the record that the checks keep. */

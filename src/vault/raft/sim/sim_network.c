@@ -13,7 +13,10 @@ static uint64_t delay_ns(struct sim *s)
 
 static bool is_lost(const struct sim_node *from, const struct sim_node *to)
 {
-    return from->sim->cut[from->slot][to->slot] || sim_fault(from->sim, from->sim->rates.loss);
+    struct sim *s = from->sim;
+    const bool is_lossy = s->lossy_id && from->disk.checkpoint.member_id == s->lossy_id;
+
+    return s->cut[from->slot][to->slot] || sim_fault(s, is_lossy ? 400 : s->rates.loss);
 }
 
 /* The response goes to the replica that has sent the request, and not to a later one. */

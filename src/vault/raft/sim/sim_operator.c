@@ -76,6 +76,12 @@ void sim_operator_take_change(struct sim_node *n)
         enter(n->sim, p->add.id, replica_membership(p->replica));
 }
 
+static void on_crash(struct sim_node *n, struct sim_event *ev)
+{
+    if (!n->sim->calm)
+        sim_node_crash(n);
+}
+
 static void on_request(struct sim_node *n, struct sim_event *ev)
 {
     struct sim *s = n->sim;
@@ -95,6 +101,12 @@ static void on_request(struct sim_node *n, struct sim_event *ev)
         return;
     p->change_until_ns = s->now_ns + CHANGE_NS;
     p->remove = id;
+    /* After this crash, the member that is being removed may lead and commit its own removal, and
+     * the others may not hear of that. */
+    if (id && sim_fault(s, 500)) {
+        s->lossy_id = id;
+        sim_after(n, sim_up_to_ms(s, 2 * s->rates.disk_ms + s->rates.network_ms), on_crash);
+    }
     if (!id)
         p->add = new_member(other, sim_chance(s, 100) ? SUFFRAGE_NON_VOTER : SUFFRAGE_STAGING);
 }
