@@ -100,6 +100,7 @@ def test_a_deleted_user_or_login_stays_deleted_until_the_operator_says_otherwise
 def test_a_deleted_record_is_noticed_and_a_server_has_a_copy_of_its_own(site: Site) -> None:
     site.a.sh("stead etcdctl del /stead/fleet/machines/c")
     site.a.until("stead status | grep 'voter c has no record'")
+    site.a.until("stead doctor | grep 'voter c has no record'")  # status has it from any server's agent, and doctor only from its own.
     assert "delete" not in site.a.sh("stead doctor", status=1).replace("Deleted", "")
     site.c.until("stead doctor | grep 'the servers do not know this machine'")  # Each server's agent has to notice it.
     assert "type 'stead repair' here" in site.c.sh("stead doctor", status=1)
@@ -113,19 +114,30 @@ def test_a_deleted_record_is_noticed_and_a_server_has_a_copy_of_its_own(site: Si
     wait_working(site)
 
 
-def test_a_server_that_was_off_puts_back_the_newest_settings_and_not_its_own(site: Site) -> None:
+@pytest.mark.parametrize("has_record", [True, False], ids=["known", "unknown"])
+def test_a_server_that_was_off_puts_back_the_newest_settings_and_not_its_own(site: Site, has_record: bool) -> None:
     a, c = site.a, site.c
     c.sh("systemctl stop stead-fleet")
     a.sh("stead config set backup-s3-region eu-west-1")
     site.b.until("grep backup-s3-region /var/lib/stead-fleet/roster.json")
+    if not has_record:
+        a.sh("stead etcdctl del /stead/fleet/machines/c")
+        c.until("stead doctor | grep 'the servers do not know this machine'")
     a.sh("stead etcdctl del /stead/fleet/settings")
     for server in a, site.b:
         server.until(f"curl -sk --cert /etc/stead/pki/machine.pem https://{server.address}:2390/v1/roster -d {{}} | grep 'cannot read from etcd'")
     c.sh("! grep backup-s3-region /var/lib/stead-fleet/roster.json")
-    assert "etcd has the fleet's settings again" in c.sh("stead repair")
+    if has_record:
+        assert "etcd has the fleet's settings again" in c.sh("stead repair")
+    else:
+        assert "type 'stead repair' there, and then here again" in c.sh("stead repair 2>&1")
+        assert "etcd has the fleet's settings again" in a.sh("stead repair")
+        assert "etcd has the record of c again" in c.sh("stead repair")
+        wait_working(site)
     assert "backup-s3-region" in a.sh("stead etcdctl get /stead/fleet/settings")
     a.sh("stead config unset backup-s3-region")
     wait_working(site)
+    c.until("! grep backup-s3-region /var/lib/stead-fleet/roster.json")
 
 
 def test_the_keys_restore_the_logins_and_their_own_copy(site: Site) -> None:

@@ -9,6 +9,7 @@
 #include "base/version.h"
 #include "fleet/agent/connections.h"
 #include "fleet/client/api.h"
+#include "fleet/cluster/upkeep.h"
 #include "fleet/pki/cert.h"
 #include "fleet/remote/requests.h"
 
@@ -209,8 +210,10 @@ static int read_request(struct agent *agent, struct job *job)
     const bool person = job->route->caller == CALLER_PERSON;
     const int r = person ? requests_identify(f, job->route, &job->request, &job->error)
                          : route_authorize(&agent->view, job->route, &job->request, &job->error);
+    /* Whoever asks for the copy of the roster is told what that copy says, even without etcd. */
+    const bool asks_for_copy = strcmp(job->route->path, ROSTER_COPY_ROUTE) == 0;
     if (r == ERR_USER_NOT_FOUND && !person && agent->view.self.role == ROLE_SERVER &&
-        !job->request.confirmed)
+        !job->request.confirmed && !asks_for_copy)
         return err_say(&job->error, ERR_UNAVAILABLE,
                        "it cannot read the list of machines from etcd");
     if (r < 0)

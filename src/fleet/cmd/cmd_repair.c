@@ -49,8 +49,9 @@ static int check_settings(struct fleet *f, struct err *e)
 }
 
 /* Takes the newest of the servers' copies of the roster, because this server may have been off when
- * the roster last changed. */
-static void take_newest_roster(struct fleet *f)
+ * the roster last changed. Returns ERR_USER_NOT_FOUND if a server withholds its copy because that
+ * lacks this server, or 0. */
+static int take_newest_roster(struct fleet *f, struct err *e)
 {
     size_t n = 0;
     const struct report *responses =
@@ -58,7 +59,15 @@ static void take_newest_roster(struct fleet *f)
 
     for (const struct report *r = responses; r < responses + n; r++) {
         struct roster copy;
-        if (r->failure && strcmp(r->machine->name, f->self.name) != 0)
+        const bool is_other = strcmp(r->machine->name, f->self.name) != 0;
+        /* A server that is shut out has an old copy, and could not put it back. */
+        const bool is_shut_out = r->machine->removing || machine_is_suspended(r->machine);
+        if (r->code == ERR_USER_NOT_FOUND && is_other && !is_shut_out)
+            return err_say(e, r->code,
+                           "%s does not know this server, and may have newer ones: type 'stead "
+                           "repair' there, and then here again",
+                           r->machine->name);
+        if (r->failure && is_other)
             fprintf(stderr, "Warning: %s may have a newer copy of the settings and records: %s\n",
                     r->machine->name, r->failure);
         if (r->failure || roster_read(&f->a, json_clone(&f->a, r->json), &copy, NULL) < 0)
@@ -67,6 +76,7 @@ static void take_newest_roster(struct fleet *f)
             copy.revision > f->roster.revision)
             f->roster = copy;
     }
+    return 0;
 }
 
 static bool is_only_server(struct fleet *f)
@@ -115,8 +125,10 @@ static void restore_rights(struct fleet *f)
     struct err e = {0};
     int r = registry_refresh(f, NULL, &e);
 
-    if (r == ERR_CONFIG)
-        take_newest_roster(f);
+    if (r == ERR_CONFIG && take_newest_roster(f, &e) < 0) {
+        fprintf(stderr, "Warning: the settings and records were not put back: %s\n", e.msg);
+        return;
+    }
     if (r == ERR_PERMISSION_DENIED && is_only_server(f) && restore_own_users(f, &e) < 0)
         fprintf(stderr, "Warning: this server's user in etcd was not restored: %s\n", e.msg);
     r = registry_restore(f, &e) ?: registry_refresh(f, NULL, &e);
