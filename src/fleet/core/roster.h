@@ -144,7 +144,9 @@ int roster_check_new(const struct roster *r, const struct machine *m, struct err
 int roster_check_address(const struct roster *r, const struct machine *m, struct err *e);
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): m is the name of a new variable. */
-#define roster_each(m, r) for (struct machine *m = (r)->machines; m != (r)->machines + (r)->n; m++)
+/* An empty roster may have no array, and C does not allow adding even 0 to NULL. */
+#define roster_each(m, r)                                                                          \
+    for (struct machine *m = (r)->machines; (r)->n && m != (r)->machines + (r)->n; m++)
 #define roster_each_server(m, r)                                                                   \
     roster_each (m, r)                                                                             \
         if (m->role == ROLE_SERVER)
