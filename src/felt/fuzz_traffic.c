@@ -16,5 +16,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         traffic_observe(&t, event, 1);
         assert(t.n_pending <= t.requests && !strchr(t.warning, '?'));
     }
+    const struct request *awaited = traffic_awaited(&t, 1);
+
+    assert(!awaited || !awaited->is_poll);
+    traffic_count_pending(&t, 2);
     return 0;
 }

@@ -17,8 +17,13 @@ static void remove_dir(void)
     file_remove_all(AT_FDCWD, dir);
 }
 
+static bool has_no_room(void *ctx, uint64_t entry_bytes, uint64_t store_bytes, bool use_reserve)
+{
+    return false;
+}
+
 /* Asserts that a member with upstream peers and little room admits nothing that a lone member would
- * refuse. */
+ * refuse, and that a member with a full disk admits nothing at all. */
 static void compare_members(struct trial *t, const struct admit_request *q)
 {
     struct admit_ctx x = trial_ctx(t);
@@ -30,6 +35,10 @@ static void compare_members(struct trial *t, const struct admit_request *q)
     x.level = LEVEL_UPSTREAM;
     x.max_request_bytes = x.quota_bytes = SMALL_LIMIT_BYTES;
     assert(admit(&x, q, &t->entry, &result) < 0 || alone == 0);
+
+    x = trial_ctx(t);
+    x.has_room = has_no_room;
+    assert(admit(&x, q, &t->entry, &result) < 0);
 }
 
 /* Treats the whole input as the first request of the series, and also tries it as a URL. */

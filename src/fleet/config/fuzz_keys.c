@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (service_key_find(key)) {
         assert(config_render(&a, &s, ROLE_SERVER, config_service_find(key), &lines, NULL) == 0);
         assert(strcspn(lines, "\r\n") + 1 == strlen(lines));
+        assert(*config_digest(&a, lines));
     }
     const struct config_change removal = {CONFIG_ALL, key};
     assert(config_check(&a, &removal, NULL) == 0 &&

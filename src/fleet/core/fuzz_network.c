@@ -15,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct settings s = {.services = json_arr(&a)};
     names_add(&a, &names, text);
     assert(names_check(names.addresses, &e) == 0 && names_check(names.hosts, &e) == 0);
+    assert(!names_have(names_merge(&a, text, "a,b", "a"), "a"));
     if (pod_network_choose(&a, text, "fd00::1", &s, &e) == 0) {
         assert(pod_network_family(s.pod_network) == AF_INET6);
         assert(strstr(pod_network_flannel_config(&a, s.pod_network, pod_network_backend(&s)),
@@ -23,6 +24,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)pod_network_contains(text, "10.0.0.1");
     if (address_family(text) == AF_INET6)
         assert(address_socket(text, 1).ss_family == AF_INET6);
+    if (address_is_public(text))
+        assert(address_socket(text, 1).ss_family == address_family(text));
     assert(strcmp(address_replace(&a, text, "fd00::1", "fd00::1"), text) == 0);
     const struct json *old = text_object(&a, "::2", "", NULL);
     const char *moved = address_replace_nameservers(&a, text, old, "::3");

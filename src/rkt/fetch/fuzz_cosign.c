@@ -70,20 +70,34 @@ static void check_signed(struct arena *a, struct slice text, const char *digest)
         assert(!is_signed(a, key, bundle_layer, bundle, other));
 }
 
+/* No key that is accepted may verify a signature that is only three zeros. */
+static void check_key(struct arena *a, struct slice text, const char *digest)
+{
+    struct cosign_keys keys = {xcalloc(1, sizeof *keys.v), 1};
+    const struct slice layer =
+        SLICE_LIT("{\"mediaType\":\"application/vnd.dev.cosign.simplesigning.v1+json\","
+                  "\"annotations\":{\"dev.cosignproject.cosign/signature\":\"AAAA\"}}");
+
+    if (cosign_read_key(text, &keys.v->key, keys.v->fingerprint, NULL) == 0) {
+        assert(strlen(keys.v->fingerprint) == COSIGN_FINGERPRINT_DIGITS);
+        assert(!is_signed(a, keys.v->key, layer, text, digest));
+    }
+    cosign_keys_free(&keys);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static EVP_PKEY *key;
     const struct slice bytes = slice_of(data, size);
-    char fingerprint[COSIGN_FINGERPRINT_DIGITS + 1], digest[DIGEST_TEXT_MAX];
-    cleanup_pkey EVP_PKEY *found = NULL;
+    char digest[DIGEST_TEXT_MAX];
     struct json *layer = NULL;
     struct arena a;
 
     key = key ?: pkey_generate(PKEY_EC, 256);
-    if (cosign_is_key(bytes) && cosign_read_key(bytes, &found, fingerprint, NULL) == 0)
-        assert(strlen(fingerprint) == COSIGN_FINGERPRINT_DIGITS);
     arena_init(&a, MEMORY_MAX);
     hash_once(HASH_SHA256, SLICE_EMPTY, digest);
+    if (cosign_is_key(bytes))
+        check_key(&a, bytes, digest);
     if (json_parse_object(&a, bytes, &layer, NULL) == 0) {
         (void)cosign_may_hold_signature(layer);
         if (json_get(layer, "critical") || json_get(layer, "subject"))

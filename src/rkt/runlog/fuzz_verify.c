@@ -21,6 +21,23 @@ static void verify_signed(struct slice log)
         assert(verdict.anchored_line);
 }
 
+static void on_break(void *ctx, const struct runlog_break *found)
+{
+    assert(found->line > 0);
+}
+
+/* Verifies as a caller does that takes a cleared TPM or a gap for a finding, and not for a fault.
+ */
+static void verify_with_breaks(struct slice log)
+{
+    static struct runlog_expected expected = {.lacks_end = true, .on_break = on_break};
+    cleanup_buf struct buf notes = {.max = SIZE_MAX};
+    struct runlog_verdict verdict;
+
+    expected.key = expected.key ?: x509_read_public_key_pem(slice_str(seeds_key));
+    (void)runlog_verify(log, &expected, &verdict, &notes, NULL);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct runlog_expected expected;
@@ -40,6 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         .checkpoint = &(struct runlog_checkpoint){slice_skip(log, size / 2)}};
     assert(runlog_verify(slice_of(data, size / 2), &partial, &verdict, &out, NULL) < 0);
     verify_signed(log);
+    verify_with_breaks(log);
     arena_init(&a, RUNLOG_ARENA_MAX);
     while (log.n) {
         const int r = runlog_entry_parse(&a, runlog_take_line(&log), &entry);

@@ -22,6 +22,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (acme_record_read(&a, response.body, &r, &e) == 0) {
         (void)acme_plan_name(&r, &(struct acme_load){0}, 0, NOW_S);
         (void)acme_certificate_id(&a, r.chain);
+        (void)acme_is_contact_refused(&r);
     }
     if (json_parse(&a, response.body, &json, &e) == 0)
         response.json = json;

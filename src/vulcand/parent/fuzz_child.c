@@ -3,6 +3,7 @@
 #include "vulcand/parent/grants.h"
 #include "vulcand/parent/parent_testing.h"
 #include "vulcand/parent/replies.h"
+#include "vulcand/privsep/message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -28,6 +29,31 @@ static void check_allowed(const struct call *c)
            c->kind != CALL_SYSLOG);
 }
 
+/* Adds other kinds of keys and deletes them again. Their grants last for GRANTS_LINGER_MS. */
+static void grant_and_delete(struct grants *g, const struct call *c)
+{
+    static const struct {
+        const char *key, *value;
+    } keys[] = {
+        {"backends/c/backend", "{'Type':'http','Settings':{'TLS':{'CAFile':'/ca'}}}"},
+        {"backends/d/backend", "{'Type':'http'}"},
+        {"frontends/f/middlewares/a", "{'Type':'forwardauth','Middleware':{'URL':'http://a/'}}"},
+        {"frontends/f/middlewares/b", BREAKER("http://b/")},
+        {"frontends/f/middlewares/t", "{'Type':'trace','Middleware':{'Addr':'syslog://t:514'}}"},
+        {"frontends/f/middlewares/u", "{'Type':'trace','Middleware':{'Addr':'syslog://'}}"},
+        {"listeners/m", "{'Protocol':'http','Address':{'Network':'tcp','Address':'localhost:81'}}"},
+        {"listeners/u", "{'Protocol':'http','Address':{'Network':'unix','Address':'/u'}}"},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        grant(g, keys[i].key, keys[i].value);
+    const bool was_allowed = grants_allow(g, c, 0);
+
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        grants_set(g, slice_str(keys[i].key), NULL, 0);
+    assert(grants_allow(g, c, GRANTS_LINGER_MS - 1) == was_allowed);
+}
+
 static void check_call(struct slice packet)
 {
     struct call c;
@@ -40,8 +66,10 @@ static void check_call(struct slice packet)
     grant(g, "backends/b/servers/s", "{'URL':'http://w'}");
     grant(g, "listeners/l", "{'Protocol':'http','Address':{'Network':'tcp','Address':':80'}}");
     grants_add_address(g, "w", &web);
-    if (grants_allow(g, &c, 0))
+    grant_and_delete(g, &c);
+    if (grants_allow(g, &c, GRANTS_LINGER_MS))
         check_allowed(&c);
+    assert(!grants_webhook(g, c.text));
     grants_free(g);
 }
 
@@ -66,6 +94,18 @@ static void check_warnings(struct slice body)
     child_warnings_deinit(&w);
 }
 
+/* Any text has to arrive as it was sent. */
+static void check_text(struct slice bytes)
+{
+    cleanup_free char *text = xasprintf("%.*s", (int)bytes.n, bytes.n ? (const char *)bytes.p : "");
+    cleanup_buf struct buf message = {.max = MESSAGE_BYTES_MAX};
+
+    message_add_text(&message, text);
+    struct message_reader r = {buf_slice(&message)};
+
+    assert(strcmp(message_take_text(&r), text) == 0 && !r.is_malformed && !r.rest.n);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct slice input = slice_of(data, size);
@@ -73,8 +113,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     check_call(input);
     check_warnings(input);
+    check_text(input);
     if (reply_read_vitals(input, &vitals))
-        assert(size == 4 + sizeof vitals);
+        assert(size == 4 + sizeof vitals && size <= reply_size_max(CHILD_VITALS));
     if (reply_has_metrics(input))
         assert(size == 0 || data[size - 1] == '\n');
     return 0;

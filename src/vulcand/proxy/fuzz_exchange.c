@@ -26,6 +26,13 @@ static void configure(uint8_t bits)
                                              "Replacement':'$1','RewriteBody':true}}");
 }
 
+/* Does what the proxy does at its limit of connections. */
+static void make_room(void)
+{
+    (void)pressure_make_room(rig.proxy, SHARE_CONNECTIONS);
+    rig_pass(0);
+}
+
 static void play(uint8_t action, struct slice bytes)
 {
     const size_t server = action % 8;
@@ -38,6 +45,8 @@ static void play(uint8_t action, struct slice bytes)
         rig_pass(bytes.n * bytes.n * 1000);
     else if (action == 'r')
         rig_put("backends/b/servers/s", "{'URL':'http://192.0.2.4'}");
+    else if (action == 's')
+        make_room();
     else if (server < rig.n_servers && bytes.n)
         rig_send(rig.servers[server], bytes);
     else if (server < rig.n_servers)
