@@ -37,10 +37,24 @@ static int open_socket(struct dialer *d)
     return r;
 }
 
+/* Returns the first dial of the next lane that has one, or NULL. */
+static struct dial *next_dial(struct dialer *d)
+{
+    for (int i = 0; i < SCHEDULER_LANES; i++) {
+        d->lane = (d->lane + 1) % SCHEDULER_LANES;
+        if (!list_empty(&d->lanes[d->lane]))
+            return list_first(&d->lanes[d->lane], struct dial, link);
+    }
+    return NULL;
+}
+
 static void send_calls(struct dialer *d)
 {
-    while (!list_empty(&d->queued) && d->n_sent < DIALER_CALLS_MAX) {
-        struct dial *dial = container_of(d->queued.next, struct dial, link);
+    while (d->n_sent < DIALER_CALLS_MAX) {
+        struct dial *dial = next_dial(d);
+
+        if (!dial)
+            return;
         const int r = open_socket(d) ?: broker_send_connect(d->fd, &dial->target);
 
         list_del(&dial->link);
@@ -65,13 +79,15 @@ static void run(struct task *task)
 void dialer_init(struct dialer *d, struct scheduler *s)
 {
     *d = (struct dialer){.fd = -1};
-    list_init(&d->queued);
+    for (int i = 0; i < SCHEDULER_LANES; i++)
+        list_init(&d->lanes[i]);
     task_init(&d->task, s, run);
 }
 
 void dialer_deinit(struct dialer *d)
 {
-    assert(list_empty(&d->queued));
+    for (int i = 0; i < SCHEDULER_LANES; i++)
+        assert(list_empty(&d->lanes[i]));
     if (d->fd >= 0) {
         task_unwatch(&d->task, d->fd);
         close(d->fd);
@@ -87,8 +103,9 @@ int dialer_connect(struct dialer *d, struct dial *dial, const struct broker_targ
         return dial->result;
     }
     if (dial->state == DIAL_IDLE) {
-        *dial = (struct dial){.state = DIAL_QUEUED, .task = task, .target = *target};
-        list_add_tail(&d->queued, &dial->link);
+        assert(dial->lane < SCHEDULER_LANES);
+        *dial = (struct dial){DIAL_QUEUED, dial->lane, .task = task, .target = *target};
+        list_add_tail(&d->lanes[dial->lane], &dial->link);
         task_wake(&d->task);
     }
     return -EINPROGRESS;

@@ -3,6 +3,9 @@
  *
  * Each worker has a socket of its own to the broker, on which the results come in the order of the
  * calls. A server that closes each connection needs one call for every request.
+ *
+ * Clients take turns. One client can ask for thousands of connections at once, and in a single
+ * queue the others' dials would time out behind them.
  */
 #ifndef VULCAND_PROXY_DIALER_H
 #define VULCAND_PROXY_DIALER_H
@@ -18,7 +21,8 @@
  * has come. */
 struct dial {
     enum { DIAL_IDLE, DIAL_QUEUED, DIAL_SENT, DIAL_DONE } state;
-    struct list link;   /* the link in the dialer's queue while the dial is queued */
+    unsigned lane;      /* The caller sets it to a result of scheduler_lane_of. */
+    struct list link;   /* the link in its lane while the dial is queued */
     struct dial **slot; /* the dial's place in the dialer's ring while it is sent */
     int result;
     struct task *task;
@@ -27,8 +31,9 @@ struct dial {
 
 struct dialer {
     struct task task;
-    int fd; /* -1 until it is needed */
-    struct list queued;
+    int fd;                             /* -1 until it is needed */
+    struct list lanes[SCHEDULER_LANES]; /* the queued dials */
+    unsigned lane;                      /* the lane that was served last */
     /* a ring of the sent dials, with NULL for one that was cancelled */
     struct dial *sent[DIALER_CALLS_MAX];
     size_t first_sent, n_sent;

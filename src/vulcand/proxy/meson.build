@@ -18,6 +18,8 @@ dep_vulcand_proxy = declare_dependency(link_with: lib_vulcand_proxy, dependencie
 unit_tests += [['vulcand', 'vulcand_h1_codec', files('codec/test_h1_codec.c'), dep_vulcand_messages]]
 unit_tests += [['vulcand', 'vulcand_client_hello', files('codec/test_client_hello.c'), dep_vulcand_messages]]
 unit_tests += [['vulcand', 'vulcand_share', files('test_share.c'), dep_vulcand_messages]]
+unit_tests += [['vulcand', 'vulcand_dialer', files('test_dialer.c'), declare_dependency(dependencies: dep_vulcand_proxy,
+  link_args: '-Wl,--wrap=broker_open_dialer,--wrap=broker_send_connect,--wrap=broker_receive_socket')]]
 dep_vulcand_proxy_testing = declare_dependency(dependencies: dep_vulcand_proxy,
   link_args: '-Wl,--wrap=dialer_connect,--wrap=uv_hrtime,--wrap=lookup_start,--wrap=lookup_cancel')
 unit_tests += [['vulcand', 'vulcand_pool', files('test_pool.c'), dep_vulcand_proxy_testing]]

@@ -356,6 +356,14 @@ static struct stream *begin_h1(struct server *s, struct task *user)
     return &s->h1.stream;
 }
 
+/* Our own requests, such as health checks, count as one client. */
+static unsigned lane_of(const struct proxy *p, const struct peer *peer)
+{
+    const struct ip client = peer ? share_client(peer->endpoints.source) : (struct ip){0};
+
+    return scheduler_lane_of(&p->scheduler, slice_of(&client, sizeof client));
+}
+
 static struct stream *connect_new(struct pool *pool, const struct pool_request *request,
                                   const struct ip *ip, bool is_h2)
 {
@@ -370,6 +378,7 @@ static struct stream *connect_new(struct pool *pool, const struct pool_request *
     list_add_tail(&pool->proxy->servers, &s->link);
     channel_init(&s->channel, &pool->proxy->scheduler, server_run);
     s->came_from = request->came_from;
+    s->dial.lane = lane_of(pool->proxy, request->peer);
     s->waiter.task = &s->channel.task;
     list_init(&s->waiter.link);
     list_init(&s->in_pool);

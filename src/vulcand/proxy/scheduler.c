@@ -228,6 +228,11 @@ void task_wake(struct task *t)
         uv_idle_start(&s->idle, on_idle);
 }
 
+unsigned scheduler_lane_of(const struct scheduler *s, struct slice owner)
+{
+    return (unsigned)(siphash13(s->seed, owner) % SCHEDULER_LANES);
+}
+
 bool task_may_work(struct task *t, struct slice owner)
 {
     struct scheduler *s = t->scheduler;
@@ -236,7 +241,7 @@ bool task_may_work(struct task *t, struct slice owner)
     if (s->costly == t)
         return true;
     list_del(&t->queued);
-    list_add_tail(&s->lanes[siphash13(s->seed, owner) % SCHEDULER_LANES], &t->queued);
+    list_add_tail(&s->lanes[scheduler_lane_of(s, owner)], &t->queued);
     s->has_costly_work = true;
     return false;
 }

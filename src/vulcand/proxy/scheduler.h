@@ -70,6 +70,8 @@ struct scheduler {
 int scheduler_init(struct scheduler *s, uv_loop_t *loop);
 /* Every task must have been stopped. The memory of s must stay until the loop has ended. */
 void scheduler_close(struct scheduler *s);
+/* Returns the lane of the client that these bytes name, which is less than SCHEDULER_LANES. */
+unsigned scheduler_lane_of(const struct scheduler *s, struct slice owner);
 
 void task_init(struct task *t, struct scheduler *s, void (*run)(struct task *t));
 /* Makes the task run soon. Several calls before it runs cause only one run. */
