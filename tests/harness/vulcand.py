@@ -132,6 +132,11 @@ def new_vulcand():
     assert all(status == 0 for status, _ in ends), ends
 
 
+class BackendServer(http.server.ThreadingHTTPServer):
+    # With Python's default of 5, the kernel drops some of a dozen connections that come at once, and they are retried a second later.
+    request_queue_size = 128
+
+
 @pytest.fixture
 def new_backend():
     """Starts servers. respond is the body of each response, or a function from the request and its body to a status and a body."""
@@ -152,7 +157,7 @@ def new_backend():
 
             def log_message(self, *args):
                 pass
-        made.append(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        made.append(BackendServer(("127.0.0.1", 0), Handler))
         threading.Thread(target=made[-1].serve_forever, args=(0.02,), daemon=True).start()
         return f"http://127.0.0.1:{made[-1].server_port}"
     yield make
