@@ -1,6 +1,7 @@
 """Incremental backups: etcdctl snapshot save --since, and what etcdutl makes of the files."""
 import json
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -143,3 +144,17 @@ def test_an_increment_replaces_no_backup(shared, week, tmp_path):
 def test_upstreams_etcd_is_named_as_the_reason(new_server, tmp_path):
     p = save(new_server(binary=peer_binary()).start(), tmp_path / "new", 1)
     assert p.returncode > 0 and "makes no increments" in p.stderr
+
+
+@pytest.mark.no_sanitizer(reason="It measures memory.")
+def test_repeated_backups_do_not_add_to_the_members_memory(new_server, tmp_path):
+    def anonymous_mib_after(backups):
+        for _ in range(backups):
+            Ctl(server, binary=our_etcdctl())("snapshot", "save", "--format=native", str(tmp_path / "s.db"))
+        return int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
+
+    server = new_server().start()
+    for number in range(100):
+        server.api.Put(key=b"%d" % number, value=bytes(16000))
+    early = anonymous_mib_after(1)
+    assert anonymous_mib_after(60) < early + 4

@@ -227,7 +227,7 @@ static bool release_unused(struct store_copy *c)
         server_close_copy(s, c->fd);
     server_free_summary(s, c->summary);
     EVP_MD_CTX_free(c->digest);
-    free(c->buffer);
+    db_read_buffer_free(c->buffer, IMAGE_CHUNK_BYTES);
     free(c);
     return false;
 }

@@ -1,6 +1,7 @@
 #include "etcd/store/db_internal.h"
 
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <sys/sendfile.h>
 
 #include "base/clock.h"
@@ -88,13 +89,21 @@ uint64_t db_copy_bytes(const struct db_root_page *root)
     return (root->last_page + 1) * root->page_bytes;
 }
 
+/* The buffer is mapped, because aligned_alloc in Debian 12 does not reuse a freed block of the same
+ * size. Each backup would add to the member's memory. */
 uint8_t *db_read_buffer(size_t n)
 {
-    uint8_t *p = aligned_alloc(DB_READ_STEP, n);
+    uint8_t *p = mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
-    if (!p)
+    if (p == MAP_FAILED)
         out_of_memory();
     return p;
+}
+
+void db_read_buffer_free(uint8_t *buffer, size_t n)
+{
+    if (buffer)
+        munmap(buffer, n);
 }
 
 int db_open_direct(int fd)

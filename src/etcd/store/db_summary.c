@@ -93,7 +93,7 @@ int db_summary_free(struct db_summary *s)
     buf_deinit(&s->values.bytes);
     buf_deinit(&s->new_block);
     free(s->places);
-    free(s->chunk);
+    db_read_buffer_free(s->chunk, DB_SUMMARY_CHUNK_BYTES);
     free(s->scratch);
     free(s->zeros);
     free(s);

@@ -493,7 +493,7 @@ void db_walk_free(struct db_walk *w)
     if (w->direct_fd >= 0)
         close(w->direct_fd);
     for (size_t i = 0; i < ARRAY_LEN(w->windows); i++)
-        free(w->windows[i].data);
+        db_read_buffer_free(w->windows[i].data, WINDOW_BYTES);
     free(w->owned);
     free(w->scratch);
     free(w);

@@ -233,7 +233,7 @@ static void a_mark_names_one_or_two_roots_in_the_slot_of_its_number(void **state
 
 static void a_file_that_is_cut_short_is_not_copied(void **state)
 {
-    cleanup_free uint8_t *buffer = db_read_buffer(DB_READ_STEP);
+    _Alignas(DB_READ_STEP) uint8_t buffer[DB_READ_STEP];
     atomic_bool gone = false;
     struct store s;
 

@@ -326,7 +326,7 @@ static void after_a_stall_bulk_reads_make_1500_operations_a_second(void **state)
     assert_int_equal(os.slept_ns, 0);
     assert_int_equal(page_cache_fetch(s.db->fd, runs, PAGE_RUNS_BULK), 0);
     assert_in_range(os.slept_ns / 1000, 3300, 3333);
-    cleanup_free uint8_t *buffer = db_read_buffer(PACE_OP_BYTES);
+    _Alignas(DB_READ_STEP) uint8_t buffer[PACE_OP_BYTES];
     put_mebibytes(1);
     os.slept_ns = 0;
     assert_int_equal(db_read_copy(s.db, &s.db->last, buffer, PACE_OP_BYTES, 0), 0);
