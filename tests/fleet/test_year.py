@@ -175,6 +175,12 @@ def test_lasting_growth_is_found(row, values, grows):
     assert bool(rules.growth([{row: value} for value in values])) == grows
 
 
+@pytest.mark.parametrize("values, grows", [([8, 10, 12, 14, 17, 20], True), ([193, 221, 229, 220, 226, 230], False)])
+def test_steady_load_allows_less_growth_than_a_year(values, grows):
+    samples = [{("own memory in MiB", "s1 stead-etcd"): value} for value in values]
+    assert bool(rules.growth(samples, is_steady=True)) == grows and not rules.growth(samples)
+
+
 def test_each_failed_request_is_counted_although_the_next_one_succeeds():
     assert rules.failed_requests(watched(lambda now, path: False, bool).counts) == ""
     counts = watched(lambda now, path: path == TWO and now in (120, 200), bool).counts

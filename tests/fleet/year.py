@@ -155,7 +155,7 @@ def live(args: argparse.Namespace, events: list[plan.Event], record: Record, pac
         elif player.samples:
             print(tables({f"month {i + 1}": sample for i, sample in enumerate(player.samples)}) if len(player.samples) > 2 else "")
             record.event = "month"
-            for text in rules.growth(player.samples):
+            for text in rules.growth(player.samples, bool(args.steady)):
                 record.find("growth", text)
 
 

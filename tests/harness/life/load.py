@@ -31,7 +31,8 @@ Sample = dict[tuple[str, str], float]  # The keys are a table and a row.
 
 def measure(host: Host) -> Sample:
     sample: Sample = collections.defaultdict(float)
-    for group in host.cgroups.glob(f"{host.name}.machine/boot/payload/system.slice/stead-*.service"):
+    units = f"{host.name}.machine/boot/payload/system.slice"
+    for group in (*host.cgroups.glob(f"{units}/stead-*.service"), *host.cgroups.glob(f"{units}/rkt-cri.service")):
         row = f"{host.name} {group.stem}"
         with contextlib.suppress(FileNotFoundError, ProcessLookupError, IndexError):  # A backup or a child has ended meanwhile.
             for pid in sorted(map(int, (group / "cgroup.procs").read_text().split())):
@@ -41,7 +42,7 @@ def measure(host: Host) -> Sample:
     # stead-csi's reserve has an upper limit, and follows the free space of the host's disk up to it.
     for kib, path in map(str.split, host.attempt(f"du -sk --exclude=/var/lib/stead-csi/reserve {DIRECTORIES}").stdout.splitlines()):
         sample[DISK, f"{host.name} {path}"] = int(kib) / 1024
-    sample[RESTARTS, host.name] = sum(map(int, host.sh("systemctl show --value -p NRestarts 'stead-*.service'").split()))
+    sample[RESTARTS, host.name] = sum(map(int, host.sh("systemctl show --value -p NRestarts 'stead-*.service' 'rkt-*.service'").split()))
     return sample
 
 

@@ -5,8 +5,10 @@ import re
 LIE_S = 60  # Status may be wrong for this long.
 OUTAGE_S = 30  # Planned work may interrupt a job for this long, which includes an election and vault's lock.
 CALM_S = 10  # A path that fails again within this time has not recovered.
-# A row is level while it stays below one and a half times its early values, plus this.
-SLACK = {"own memory in MiB": 16, "descriptors": 20, "disk in MiB": 64}
+# A row is level while it stays below its early values times the first number, plus the second.
+ALLOWANCES = {"own memory in MiB": (1.5, 16), "descriptors": (1.5, 20), "disk in MiB": (1.5, 64)}
+# Without faults no service takes over another's work, so much less growth is allowed.
+STEADY_ALLOWANCES = ALLOWANCES | {"own memory in MiB": (1.1, 2), "descriptors": (1.1, 10)}
 # Logs grow until they are rotated: the journal by systemd's rules, and vault's audit log at the documented size in MiB.
 ROTATED = {"/var/log/journal": float("inf"), "/var/log/stead-vault": 512}
 LOOKS = re.compile(r"stead (doctor|status|logs)|journalctl|systemctl status|df\b|du\b")
@@ -110,11 +112,12 @@ def restarted(before: dict[tuple[str, str], float], after: dict[tuple[str, str],
     return [row for (table, row), count in sorted(after.items()) if table == "restarts" and count > before.get((table, row), 0)]
 
 
-def growth(samples: list[dict[tuple[str, str], float]]) -> list[str]:
+def growth(samples: list[dict[tuple[str, str], float]], is_steady: bool = False) -> list[str]:
     """The rows whose every value in the last third of the samples is well above every value in the first third."""
     third, found = len(samples) // 3, []
     for table, row in sorted(samples[-1]) if third else []:
         early, late = ([s[table, row] for s in part if (table, row) in s] for part in (samples[:third], samples[-third:]))
-        if table in SLACK and early and min(late) > max(1.5 * max(early), ROTATED.get(row.split()[-1], 0)) + SLACK[table]:
+        factor, slack = (STEADY_ALLOWANCES if is_steady else ALLOWANCES).get(table, (1, float("inf")))
+        if early and min(late) > max(factor * max(early), ROTATED.get(row.split()[-1], 0)) + slack:
             found.append(f"{row}: {table} grew from {max(early):.0f} to {min(late):.0f}")
     return found
