@@ -137,6 +137,19 @@ def test_a_drain_without_a_plan_evicts_what_it_may(site):
     wait_ready(w)
 
 
+def test_pods_that_have_ended_hold_up_neither_a_drain_nor_the_check_of_applications(site):
+    a, w = site.a, site.w
+    # kubelet rejects these, so they end at once. Together they are larger than the largest response that a machine reads.
+    ended = [web_pod(f"ended-{number}", nodeName="w", nodeSelector=dict(no="match")) for number in range(24)]
+    for pod in ended:
+        pod["metadata"].update(labels=dict(app="ended"), annotations=dict(padding="x" * 200_000))
+    create(a, *ended)
+    a.until("[ $(stead kubectl get pods -l app=ended --field-selector status.phase=Failed -o name | wc -l) = 24 ]")
+    w.sh("stead ready && stead kubernetes drain --timeout 30s && rm /run/stead-fleet/drained")
+    a.sh("stead kubectl delete pods -l app=ended --wait=false")
+    wait_ready(w)
+
+
 def test_the_signing_keys_come_back_from_a_servers_copy(site):
     before = site.fleet.vault(site.a, "read -format=json -field=data stead/kubernetes")
     site.fleet.vault(site.a, "delete stead/kubernetes")

@@ -45,10 +45,8 @@ static int is_bound(struct fleet *f, const struct json *pod, struct err *e)
 int drain_plan_read(struct fleet *f, bool for_good, const struct json *chosen,
                     struct drain_plan *ret, struct err *e)
 {
-    const char *path =
-        text_fmt(&f->a, "/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", f->self.name);
     struct json *list = NULL;
-    const int r = kubernetes_request(f, "GET", path, NULL, 0, &list, e);
+    const int r = kubernetes_request(f, "GET", kubernetes_own_pods_path(f), NULL, 0, &list, e);
     const struct json *items = json_get(list, "items");
 
     *ret = (struct drain_plan){0};

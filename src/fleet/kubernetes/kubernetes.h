@@ -95,7 +95,10 @@ int kubernetes_check_health(struct fleet *f, struct err *e);
 /* Returns the version of this server's API server if the settings lack it, as they do for programs
  * in a directory of the operator's. Otherwise, and after a failure, it returns NULL. */
 const char *kubernetes_unrecorded_version(struct fleet *f);
-/* Gives the PodList of this machine's Node. It fails as kubernetes_add_node does. */
+/* Returns the path that lists the pods of this machine's Node that have not ended. kubelet limits
+ * their number, whereas Jobs can leave thousands of ended pods, which no response would hold. */
+const char *kubernetes_own_pods_path(struct fleet *f);
+/* Gives that PodList from the API server's cache. It fails as kubernetes_add_node does. */
 int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e);
 /* On a server, gives one page of the pods that have no Node, except those of Jobs. `page` is "" or
  * the previous page's metadata.continue. It fails as kubernetes_add_node does. */

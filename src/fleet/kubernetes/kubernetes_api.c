@@ -110,10 +110,15 @@ int kubernetes_check_health(struct fleet *f, struct err *e)
     return r ?: check_healthz(f, "stead-kube-proxy", PORT_KUBE_PROXY_METRICS, e);
 }
 
+const char *kubernetes_own_pods_path(struct fleet *f)
+{
+    return text_fmt(&f->a, "/api/v1/pods?fieldSelector=spec.nodeName%%3D%s,%s", f->self.name,
+                    "status.phase!%3DSucceeded,status.phase!%3DFailed");
+}
+
 int kubernetes_list_own_pods(struct fleet *f, struct json **ret, struct err *e)
 {
-    const char *path = text_fmt(
-        &f->a, "/api/v1/pods?resourceVersion=0&fieldSelector=spec.nodeName%%3D%s", f->self.name);
+    const char *path = text_fmt(&f->a, "%s&resourceVersion=0", kubernetes_own_pods_path(f));
     const struct https_request rq = {.method = "GET", .path = path, .timeout_ms = KUBE_QUICK_MS};
 
     return kubernetes_send(f, rq, 0, ret, e);
