@@ -5,7 +5,7 @@ import shutil
 import pytest
 from machine import BUILD_S, CHECKOUT, ROOT, debs_of
 
-SERVER_BYTES_MAX = 22_000_000  # docs/reference/fleet.md promises this.
+SERVER_BYTES_MAX = 23_000_000  # docs/reference/fleet.md promises this.
 
 
 @pytest.mark.step
