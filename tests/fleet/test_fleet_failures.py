@@ -132,7 +132,8 @@ class Switched:
                                    stdin=command.stdin, status=None)
         with open(command.machine.root / "root/printed", "a") as printed:
             printed.write(done.stdout)
-        said = re.split(r"(?m)^(?=\[\d+/\d+\])", done.stderr or done.stdout)[-1]
+        errors = re.sub(r"(?m)^Warning: .*\n", "", done.stderr)
+        said = re.split(r"(?m)^(?=\[\d+/\d+\])", errors or done.stdout)[-1]
         if "out of memory" in said and EXTENT != "all":  # The other callers of that function end likewise.
             shared.sites[shared.frames[0] % len(shared.sites)] = shared.frames[0]
         self.counts.update(runs=1, failures=shared.fired, errors=int(done.returncode != 0))
@@ -209,8 +210,10 @@ def tokens(site: Site) -> list[Command]:
 
 
 def backup(site: Site) -> list[Command]:
+    """Exactly the files that the record names remain: the new backup, and the last one that vault has confirmed to be complete."""
     verify = """file=$(tail -n 1 /root/printed); stead backup --verify $file >&2
-        grep -c $file /var/lib/stead-fleet/backup.json; ls /var/backups/stead"""
+        grep -c $file /var/lib/stead-fleet/backup.json
+        { grep -o '/var/backups/stead/[^"]*[.]tar' /var/lib/stead-fleet/backup.json | sort -u; ls /var/backups/stead/*; } | sort | uniq -u"""
     return [Command(site.a, "backup --keep 1", lambda: site.a.sh(verify))]
 
 
