@@ -164,8 +164,8 @@ int db_copy_fits(struct db *db, uint64_t bytes);
 #define DB_READ_STEP 4096u
 int db_read_copy(const struct db *db, const struct db_root_page *root, void *ret, size_t n,
                  uint64_t at);
-/* Returns n bytes, a multiple of DB_READ_STEP, that are aligned to it. The caller passes them to
- * db_read_buffer_free with the same n, which also takes NULL. */
+/* Returns n bytes, a multiple of DB_READ_STEP, that are aligned to it. The caller frees them with
+ * db_read_buffer_free and the same n. That function ignores NULL. */
 uint8_t *db_read_buffer(size_t n);
 void db_read_buffer_free(uint8_t *buffer, size_t n);
 uint64_t db_copy_bytes(const struct db_root_page *root); /* its length */

@@ -89,20 +89,30 @@ uint64_t db_copy_bytes(const struct db_root_page *root)
     return (root->last_page + 1) * root->page_bytes;
 }
 
-/* The buffer is mapped, because aligned_alloc in Debian 12 does not reuse a freed block of the same
- * size. Each backup would add to the member's memory. */
+/* A buffer is mapped, because aligned_alloc in Debian 12 does not reuse a freed block of the same
+ * size, so each backup would add to the member's memory. But ASan guards only what is allocated. */
+#ifdef __SANITIZE_ADDRESS__
+#define MAPS_BUFFERS false
+#else
+#define MAPS_BUFFERS true
+#endif
+
 uint8_t *db_read_buffer(size_t n)
 {
-    uint8_t *p = mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    uint8_t *p = MAPS_BUFFERS
+                     ? mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)
+                     : aligned_alloc(DB_READ_STEP, n);
 
-    if (p == MAP_FAILED)
+    if (!p || p == MAP_FAILED)
         out_of_memory();
     return p;
 }
 
 void db_read_buffer_free(uint8_t *buffer, size_t n)
 {
-    if (buffer)
+    if (!MAPS_BUFFERS)
+        free(buffer);
+    else if (buffer)
         munmap(buffer, n);
 }
 
