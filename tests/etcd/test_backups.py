@@ -1,7 +1,6 @@
 """Incremental backups: etcdctl snapshot save --since, and what etcdutl makes of the files."""
 import json
 import pathlib
-import re
 import shutil
 import subprocess
 
@@ -11,6 +10,7 @@ import pytest
 from harness.api import refused
 from harness.ctl import Ctl, our_etcdctl
 from harness.marks import needs_ours, needs_peer
+from harness.process import memory_kib
 from harness.server import Server, etcd_binary, peer_binary
 
 pytestmark = needs_ours
@@ -151,7 +151,7 @@ def test_repeated_backups_do_not_add_to_the_members_memory(new_server, tmp_path)
     def anonymous_mib_after(backups):
         for _ in range(backups):
             Ctl(server, binary=our_etcdctl())("snapshot", "save", "--format=native", str(tmp_path / "s.db"))
-        return int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
+        return memory_kib(server.pid, "RssAnon") >> 10
 
     server = new_server().start()
     for number in range(100):

@@ -1,7 +1,5 @@
 """However a delete is asked for, its memory does not grow with the number of keys."""
 import contextlib
-import pathlib
-import re
 import shutil
 import threading
 
@@ -12,6 +10,7 @@ from test_moving import good
 from harness.api import cmp, op_del, op_get, op_put
 from harness.cluster import Cluster, eventually
 from harness.marks import needs_ours
+from harness.process import memory_kib
 from harness.server import Server, etcd_binary
 from harness.wait import PATIENCE_S
 
@@ -52,7 +51,7 @@ def full(new_server, filled):
 @contextlib.contextmanager
 def grows_by_at_most(server, mib):
     def sample():
-        return int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{server.process.pid}/status").read_text())[1]) >> 10
+        return memory_kib(server.pid, "RssAnon") >> 10
 
     def watch():
         while not over.wait(0.01):

@@ -6,7 +6,6 @@ and "+v2" adds greedy clients of the v2 API.
 """
 import os
 import pathlib
-import re
 import subprocess
 import sys
 import time
@@ -18,6 +17,7 @@ from harness import greedy
 from harness.api import ROOT
 from harness.marks import needs_ours
 from harness.ports import free_ports
+from harness.process import memory_kib
 from harness.wait import PATIENCE_S
 
 pytestmark = [needs_ours, pytest.mark.slow]
@@ -73,7 +73,7 @@ def modest_requests(api, url, token):
 
 
 def anonymous_mib(server):
-    return int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
+    return memory_kib(server.pid, "RssAnon") >> 10
 
 
 def loop_seconds(server):

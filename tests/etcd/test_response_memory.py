@@ -1,6 +1,5 @@
 """All watchers and unread responses of a member share one budget of memory."""
 import contextlib
-import re
 import resource
 import socket
 import ssl
@@ -16,6 +15,7 @@ from harness.gateway import Call, b64
 from harness.h2raw import DATA, PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, Peer, frame, grpc_message
 from harness.marks import needs_ours
 from harness.pki import Pki
+from harness.process import memory_kib
 from harness.server import metric
 from harness.wait import PATIENCE_S, until
 
@@ -36,8 +36,7 @@ def fill(api, count, size):
 def grows_at_most(server, mib):
     """Checks the peak of anonymous memory, which leaves out the store's file."""
     def sample():
-        with open(f"/proc/{server.pid}/status") as f:
-            return int(re.search(r"RssAnon:\s*(\d+)", f.read())[1]) / 1024
+        return memory_kib(server.pid, "RssAnon") / 1024
 
     def watch():
         while not done.wait(0.01):

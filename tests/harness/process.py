@@ -17,6 +17,11 @@ def scratch_dir(name):
     return pathlib.Path(tempfile.mkdtemp(prefix=f"stead-{name}-", dir=SCRATCH))
 
 
+def memory_kib(pid, field):
+    """A field of the process's status, such as VmRSS, its peak VmHWM, or RssAnon, which leaves out mapped files."""
+    return int(re.search(rf"^{field}:\s*(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text(), re.M)[1])
+
+
 class Process:
     """start() waits until it serves; kill() is kill -9; data stays until remove().
 

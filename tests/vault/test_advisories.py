@@ -9,6 +9,7 @@ import types
 import pytest
 
 from harness.h2raw import END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, Peer, frame, hpack
+from harness.process import memory_kib
 from harness.vault import VaultServer, b64
 from harness.wait import until
 from test_mfa import Person, code
@@ -59,8 +60,7 @@ def stored_key(v, root, mount, key):
 
 
 def resident_kib(v):
-    with open(f"/proc/{v.pid}/status") as status:
-        return next(int(line.split()[1]) for line in status if line.startswith("RssAnon"))
+    return memory_kib(v.pid, "RssAnon")
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 """storage "etcd": what is stored, how it is moved, and what standbys show. test_etcd_failover.py has the faults."""
 import concurrent.futures
 import json
-import pathlib
 import re
 import socket
 import subprocess
@@ -12,6 +11,7 @@ import pytest
 from harness.api import Api
 from harness.pki import Pki
 from harness.ports import free_port
+from harness.process import memory_kib
 from harness.server import Server, peer_binary
 from harness.transit_seal import seal_block, serve_keys
 from harness.vault import vault_binary
@@ -183,7 +183,7 @@ def test_deleted_data_leaves_etcd_without_further_writes(etcd, join):
 @pytest.mark.no_sanitizer(reason="a sanitizer keeps freed memory")
 def test_a_new_node_does_not_hold_the_snapshot_in_memory(join):
     def peak_mb(node):
-        return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{node.pid}/status").read_text())[1]) >> 10
+        return memory_kib(node.pid, "VmHWM") >> 10
 
     first = join()
     for i in range(1600):

@@ -1,13 +1,12 @@
 """vault's rules judge the plan file, whatever its summary says."""
 import concurrent.futures
 import os
-import pathlib
-import re
 import struct
 
 import pytest
 
 from harness.plan_file import UNKNOWN, archive, change, field, message
+from harness.process import memory_kib
 from harness.ring import program
 from harness.tfstate import Backend, login, set_up, state_text, submit
 from harness.vault import VaultServer
@@ -86,7 +85,7 @@ def test_the_provisioners_of_the_summary_hide_no_others(vault, root, ann, name):
 @pytest.mark.slow
 def test_a_plan_that_waits_for_the_disk_is_not_kept_unpacked(tmp_path):
     def mib(kind):
-        return int(re.search(rf"{kind}:\s*(\d+)", pathlib.Path(f"/proc/{server.pid}/status").read_text())[1]) >> 10
+        return memory_kib(server.pid, kind) >> 10
     stall, file = tmp_path / "stall", archive(message(), ("tfconfig/m-/a.tf", bytes(64 << 20)))
     env = {"LD_PRELOAD": program("stall.so"), "STALL_FILE": str(stall),
            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0:quarantine_size_mb=0"}
