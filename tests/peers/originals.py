@@ -11,10 +11,10 @@ scripts/conda-peers installs some of them, and ./dev unpacks Debian's Prometheus
   PEER_CONTAINERD                     containerd 1.6, with its shim beside it. It needs root, version 1 of cgroups, and kubelet and
                                       Kubernetes' other programs beside PEER_KUBE_APISERVER.
   PEER_CRITEST, PEER_CRITEST_MIRROR   critest 1.34, and the root directory of a docker-registry with its images
-  PEER_HELM, PEER_VAULT_CHART         helm 4, and a checkout of hashicorp/vault-helm 0.34
+  PEER_VAULT_CHART                    a checkout of hashicorp/vault-helm 0.34
   PEER_VAULT_K8S                      its injector, hashicorp/vault-k8s, built with CGO_ENABLED=0
   PEER_BUILDAH                        buildah 1.28
-  PEER_PODMAN, PEER_COSIGN            podman 4.3 and cosign 3
+  PEER_PODMAN                         podman 4.3
   PEER_CHAOS                          `chaos` of Chaos Toolkit 1.19, installed with jsonpath2
   PEER_MOTO                           `moto_server` of moto 5, which tests/vault uses too
   PEER_GOSS, PEER_GOSS_SOURCE         Goss 0.4.9, and a checkout of it for its own tests
