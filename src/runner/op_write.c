@@ -25,11 +25,22 @@ static struct {
     int64_t size;
 } staged = {.entry.dir = -1};
 
+/* A number that is too large for an ID would wrap around to another, such as root's. */
+static bool is_id_out_of_range(const struct op_call *c, const char *member)
+{
+    const struct json *value = json_get(c->request, member);
+    const int64_t id = json_get_i64(c->request, member, INT64_MAX);
+
+    return value && value->kind == JSON_NUM && (id < -1 || id >= UINT32_MAX);
+}
+
 static int set_owner(const struct op_call *c, int fd)
 {
     const uid_t uid = (uid_t)json_get_i64(c->request, "uid", -1);
     const gid_t gid = (gid_t)json_get_i64(c->request, "gid", -1);
 
+    if (is_id_out_of_range(c, "uid") || is_id_out_of_range(c, "gid"))
+        return -EINVAL;
     /* chown is skipped, since even a call that changes nothing would remove the file's
      * capabilities. */
     if (uid == (uid_t)-1 && gid == (gid_t)-1)

@@ -194,6 +194,15 @@ def test_chattr_changes_only_what_is_named_and_follows_no_link(start, root, has_
     assert runner("chattr", path="/file", mode=0o666, as_user="ann")["error"] in ("EPERM", "EACCES")
 
 
+@pytest.mark.parametrize("member", ["uid", "gid"])
+@pytest.mark.parametrize("number", [1 << 32, (1 << 32) - 1, -(1 << 32), 10**30])
+def test_an_id_that_is_too_large_does_not_stand_for_root(chrooted, root, member, number):
+    file = put(root / "file", "old", owner=ANN)
+    for op in "write", "chattr":
+        assert chrooted(op, **NAMES, mode=0o6755, **{member: number})["error"] == "EINVAL"
+        assert attributes(file) == (ANN, ANN, 0o644)
+
+
 def test_a_users_link_gets_another_owner_only_with_its_text(chrooted, root):
     path = link(root / "run/ann/link", "/etc", ANN)
     for members in {}, {"link": "/var"}:
