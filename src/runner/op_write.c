@@ -209,8 +209,10 @@ static int staged_verify(const struct op_call *c)
 
 static int make_from_staged(struct op_call *c, const struct walk *old, const struct walk *temporary)
 {
-    if (!staged_is(c))
+    if (!staged_is(c)) {
+        staged_discard();
         return -EINVAL;
+    }
     int r = staged_verify(c);
     if (r == 0 && !staged.is_named) {
         cleanup_free char *link = xasprintf("/proc/self/fd/%d", staged.fd);
@@ -324,11 +326,9 @@ int op_stage(struct op_call *c)
     const char *temporary = "";
     int r = op_member(c, "temporary", &temporary);
 
-    if (r < 0)
-        return r;
-    if (offset == 0)
+    if (r == 0 && offset == 0)
         r = staged_begin(temporary, c->err);
-    else if (!staged_is(c) || offset != staged.size)
+    else if (r == 0 && (!staged_is(c) || offset != staged.size))
         r = err_set(c->err, -EINVAL, "write %s", temporary);
     if (r == 0 && (r = staged_append(c->input)) < 0)
         err_set(c->err, r, "write %s", temporary);

@@ -139,7 +139,8 @@ def test_a_staged_file_has_no_name_and_the_next_one_ends_it(here, tmp_path):
 
 @pytest.mark.parametrize("op, members, error", [
     ("stage", {"offset": 4}, "EINVAL"), ("stage", {}, "EINVAL"), ("stage", {"offset": 3, "temporary": ".other"}, "EINVAL"),
-    ("write", {"sha256": NEW[::-1]}, "EILSEQ"), ("write", {}, "EILSEQ"), ("write", {"sha256": NEW, "path": "none/file"}, "ENOENT")])
+    ("write", {"sha256": NEW[::-1]}, "EILSEQ"), ("write", {}, "EILSEQ"), ("write", {"sha256": NEW, "path": "none/file"}, "ENOENT"),
+    ("write", {"sha256": NEW, "temporary": ".other"}, "EINVAL"), ("stage", {"offset": 3, "temporary": None}, "EINVAL")])
 def test_a_failure_discards_the_staged_file(chrooted, root, op, members, error):
     """Without /proc the file has a name, which shows whether it is there."""
     assert chrooted("stage", body=b"new", offset=0, temporary=".new") == {} and attributes(root / ".new")[2] == 0o600
