@@ -4,6 +4,7 @@ import os
 import pathlib
 import re
 import subprocess
+import tarfile
 import xml.etree.ElementTree as ElementTree
 
 import pytest
@@ -146,6 +147,32 @@ def test_the_results_of_all_profiles_do_not_share_the_name_inspec(check):
         pytest.skip("no stead-check-fleet")
     done = check.run("exec", "p/inspec.yml", "--fleet")
     assert done.returncode == 1 and "give its directory" in done.stderr
+
+
+@pytest.mark.parametrize("arguments, status, usage", [
+    ("", 0, "COMMAND"), ("--help", 0, "COMMAND"), ("help", 0, "COMMAND"), ("help nope", 0, "COMMAND"), ("help vendor", 0, "vendor [PROFILE]"),
+    ("exec none.rb --help", 0, "exec PROFILE..."), ("-t local://", 1, "COMMAND")])
+def test_help_is_that_of_the_command_and_a_missing_command_is_a_failure(check, arguments, status, usage):
+    done = check.run(*arguments.split())
+    assert done.returncode == status and done.stdout.startswith(f"Usage: stead-check {usage} [FLAGS]\n") and "--reporter" in done.stdout
+
+
+def test_a_bare_name_is_a_shipped_profile_unless_a_file_has_it(check):
+    assert check.run("check", "stead-machine").returncode == 0
+    check.write("stead-machine/inspec.yml", "name: mine")
+    check.write("stead-machine/controls/a.rb", "control('mine') { describe(1) { it { should eq 1 } } }")
+    assert list(check.controls("stead-machine")) == ["mine"]
+
+
+@pytest.mark.parametrize("kind", [tarfile.FIFOTYPE, tarfile.CHRTYPE, tarfile.LNKTYPE])
+def test_an_archive_with_a_special_file_is_refused(check, kind):
+    with tarfile.open(check.directory / "p.tar", "w") as archive:
+        archive.add(check.write("inspec.yml", "name: p"), "inspec.yml")
+        entry = tarfile.TarInfo("controls/a.rb")
+        entry.type, entry.linkname = kind, "inspec.yml" if kind == tarfile.LNKTYPE else ""
+        archive.addfile(entry)
+    done = check.run("exec", "p.tar")
+    assert done.returncode == 102 and "controls/a.rb in the archive is not a regular file" in done.stderr
 
 
 def test_check_reads_a_profile_without_running_it(check, demo):

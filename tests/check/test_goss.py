@@ -48,6 +48,22 @@ def test_a_wrong_expectation_is_reported_at_once_and_fails_alone(host, attribute
     assert "1 successful control, 1 control failure" in done.stdout
 
 
+@pytest.mark.parametrize("action, text", [
+    ('get (findStringSubmatch `(a)(x)?(c)` "bac") "3"', "c"), ('get (findStringSubmatch `(a)(x)?(c)` "bac") "2"', ""),
+    ('len (findStringSubmatch `x` "a")', "0"), ('getEnv "STEAD_UNSET" "other"', "other"), (".Vars.ratio", "0.5"), (".Vars.flag", "false")])
+def test_what_a_template_gives(check, action, text):
+    check.write("goss.yaml", f"command:\n  a:\n    exec: echo '<{{{{{action}}}}}>' >shown\n    exit-status: 0\n")
+    done = check.run("validate", "--vars-inline", "{ratio: 0.5, flag: false}")
+    assert done.returncode == 0 and (check.directory / "shown").read_text() == f"<{text}>\n", done.stderr
+
+
+@pytest.mark.parametrize("action, message", [('readFile "none"', "none: no such file"), ('findStringSubmatch `(` "a"', "the pattern is wrong")])
+def test_a_function_that_fails_stops_the_run(check, action, message):
+    check.write("goss.yaml", f"command:\n  touch ran: {{exit-status: 0}}\n# {{{{{action}}}}}\n")
+    done = check.run("validate")
+    assert done.returncode == 78 and message in done.stderr.lower() and not (check.directory / "ran").exists()
+
+
 def test_what_only_seems_so_fails(host):
     host.setup = "cp /bin/sleep ended; sh -c './ended 0.2 & exec sleep 600' &\nuntil pgrep -r Z ended >/dev/null; do sleep 0.01; done"
     host.write("/mnt/goss.yaml", "process: {ended: {running: true}}\npackage: {web*: {installed: false}}\nmount: {/none: {exists: false}}")
