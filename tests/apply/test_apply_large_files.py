@@ -54,6 +54,17 @@ def test_a_large_file_is_replaced_and_backed_up(apply: Apply, url: str, source: 
     assert os.listdir(apply.dir / "to") == ["file"]
 
 
+def test_only_a_download_over_64_mib_needs_room_in_tmpdir(apply: Apply, url: str) -> None:
+    make_file(apply.dir / "large", 64 * MIB + 1)
+    apply.write("small", "a key")
+    apply.env["TMPDIR"] = str(apply.dir / "tmp")
+    output = apply(resource("File[~/a]", source=f"{url}/small"), resource("File[~/b]", source=f"{url}/large"), status=6)
+    assert f"keep a download in {apply.dir}/tmp" in output and apply.read("a") == "a key" and not (apply.dir / "b").exists()
+    (apply.dir / "tmp").mkdir()
+    apply(resource("File[~/large]", source=f"{url}/large"), flags="--noop", status=0)
+    assert os.listdir(apply.dir / "tmp") == []
+
+
 def test_a_large_file_travels_over_ssh(apply: Apply) -> None:
     (apply.dir / "ssh").mkdir()
     apply.env["PATH"] = SshHost(apply.dir / "ssh").env["PATH"]

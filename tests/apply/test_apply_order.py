@@ -97,10 +97,16 @@ def test_what_cannot_be_applied_is_named_before_any_change(apply, ref, parameter
 
 @pytest.mark.parametrize("arguments, cause", [
     ([], "give one manifest"), (["none.pp"], "does not exist"), (["--command=true", "-t", ""], "is empty"),
+    (["--command=true", "--tags="], "--tags= is empty"), (["--command=true", "--nope"], "nope"),
     (["--command=true", "--tags=a"], "does not go with"), (["--command=true", "--fleet", "-t", "local://"], "does not go with"),
     (["--command=true", "-t", "dir://a/x", "-t", "dir://b/x"], "the same node name"), (["--catalog=/dev/null"], "/dev/null: ")])
 def test_usage(apply, arguments, cause):
     assert cause in apply.run(*arguments, status=1)
+
+
+def test_help_gives_the_exit_codes_and_applies_nothing(apply):
+    output = apply(step("a"), flags="--help", status=0)
+    assert "2 after changes" in output and "--noop" in output and "--detailed-exitcodes" not in output and apply.steps() == ""
 
 
 def test_a_second_run_waits_for_the_first(apply):
