@@ -5,6 +5,7 @@
 
 #include "apply/apply.h"
 #include "base/file.h"
+#include "base/out_file.h"
 #include "crypto/locked.h"
 #include "etcd-client/kv_settings.h"
 #include "http-client/http.h"
@@ -110,7 +111,7 @@ struct spool {
 
 static int move_to_disk(struct spool *spool, uint64_t size, struct err *e)
 {
-    const char *directory = getenv("TMPDIR") ?: "/var/tmp";
+    const char *directory = out_file_temp_dir();
     cleanup_free char *path = xasprintf("%s/stead-download-XXXXXX", directory);
     cleanup_close int fd = mkostemp(path, O_CLOEXEC);
 

@@ -65,6 +65,17 @@ def test_only_a_download_over_64_mib_needs_room_in_tmpdir(apply: Apply, url: str
     assert os.listdir(apply.dir / "tmp") == []
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounts need root")
+def test_an_empty_tmpdir_means_var_tmp(apply: Apply, url: str) -> None:
+    """Both / and /var/tmp refuse the download, so the message shows which was tried."""
+    make_file(apply.dir / "large", 64 * MIB + 1)
+    apply.write("site.json", catalog(resource("File[~/large]", source=f"{url}/large")))
+    read_only = 'mount -n --rbind /var/tmp /var/tmp && for d in / /var/tmp; do mount -n -o remount,bind,ro $d || exit; done; exec "$@"'
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", read_only, "sh", program("stead-apply"), "--catalog=site.json", "--noop"],
+                          cwd=apply.dir, env={**apply.env, "TMPDIR": ""}, capture_output=True, text=True)
+    assert "keep a download in /var/tmp: " in done.stdout + done.stderr
+
+
 def test_a_large_file_travels_over_ssh(apply: Apply) -> None:
     (apply.dir / "ssh").mkdir()
     apply.env["PATH"] = SshHost(apply.dir / "ssh").env["PATH"]
