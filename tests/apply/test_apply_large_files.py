@@ -54,6 +54,7 @@ def test_a_large_file_is_replaced_and_backed_up(apply: Apply, url: str, source: 
     assert os.listdir(apply.dir / "to") == ["file"]
 
 
+@pytest.mark.slow
 def test_only_a_download_over_64_mib_needs_room_in_tmpdir(apply: Apply, url: str) -> None:
     make_file(apply.dir / "large", 64 * MIB + 1)
     apply.write("small", "a key")
@@ -66,6 +67,7 @@ def test_only_a_download_over_64_mib_needs_room_in_tmpdir(apply: Apply, url: str
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounts need root")
+@pytest.mark.slow
 def test_an_empty_tmpdir_means_var_tmp(apply: Apply, url: str) -> None:
     """Both / and /var/tmp refuse the download, so the message shows which was tried."""
     make_file(apply.dir / "large", 64 * MIB + 1)
