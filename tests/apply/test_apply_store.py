@@ -5,7 +5,7 @@ import pytest
 
 from harness.apply import catalog, resource
 from harness.ring import program
-from runner.roster import Roster, needs_roster
+from harness.roster import Roster, needs_roster
 
 pytestmark = needs_roster
 REPORTS = "/stead/apply/reports/site/"

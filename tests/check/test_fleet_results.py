@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from harness.ring import program
-from runner.roster import Roster, needs_roster
+from harness.roster import Roster, needs_roster
 
 pytestmark = needs_roster
 PROFILE = "control('motd') { describe(command('cat state')) { its('stdout') { should eq 'good' } } }"
