@@ -13,6 +13,11 @@ lib_dns_query = static_library('dns_query', 'dns_query.c', 'reverse.c', 'srv.c',
                                dependencies: [dep_io, dep_dns, dep_cares])
 dep_dns_query = declare_dependency(link_with: lib_dns_query, dependencies: [dep_io, dep_dns, dep_cares])
 unit_tests += [['io', 'server', files('test_server.c'), dep_io]]
+unit_tests += [['io', 'server_aliases', files('test_server_aliases.c'), dep_io]]
+unit_tests += [['io', 'server_memory', files('test_server_memory.c'), dep_io]]
+unit_tests += [['io', 'grpc_link', files('test_grpc_link.c'), dep_io]]
+unit_tests += [['io', 'tcp_proxy', files('test_tcp_proxy.c'), dep_io]]
+unit_tests += [['io', 'unix_socket', files('test_unix_socket.c'), dep_io]]
 unit_tests += [['io', 'daemon', files('test_daemon.c'), dep_io]]
 unit_tests += [['io', 'crowd', files('test_crowd.c'), dep_io]]
 unit_tests += [['io', 'lookup', files('test_lookup.c'), dep_io]]

@@ -167,10 +167,28 @@ static inline int dial(struct rig *r)
     return dial_with(r, 0);
 }
 
+/* Connects from one address of loopback to the server's port at another. */
+static inline int dial_between(struct rig *r, const char *from, const char *to)
+{
+    struct sockaddr_in a;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+    uv_ip4_addr(from, 0, &a);
+    assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
+    uv_ip4_addr(to, r->port, &a);
+    assert_int_equal(connect(fd, (struct sockaddr *)&a, sizeof a), 0);
+    return fd;
+}
+
 static inline void turn_loop(struct rig *r)
 {
     uv_run(&r->loop, UV_RUN_NOWAIT);
 }
+
+/* Runs the loop until the condition holds, and fails the test after a minute. */
+#define RUN_UNTIL(r, condition)                                                                    \
+    for (const uint64_t began_ns = uv_hrtime(); !(condition); turn_loop(r))                        \
+    assert_true(uv_hrtime() - began_ns < 60 * NS_PER_S)
 
 /* Runs the loop until the socket has something, and reads it: bytes, 0 at the end, -1 on error. */
 static inline ssize_t receive(struct rig *r, int fd, void *to, size_t n)
@@ -201,5 +219,20 @@ static inline void send_all(struct rig *r, int fd, struct slice s)
 }
 
 #define GET(path) SLICE_LIT("GET " path " HTTP/1.1\r\nHost: a\r\n\r\n")
+
+/* Reads the response to a request that on_http answers at once. */
+static inline void assert_fine(struct rig *r, int fd)
+{
+    char text[256] = "";
+
+    for (size_t n = 0; !strstr(text, "\r\n\r\nfine"); n = strlen(text))
+        assert_true(receive(r, fd, text + n, sizeof text - 1 - n) > 0);
+}
+
+static inline void assert_served(struct rig *r, int fd)
+{
+    send_all(r, fd, GET("/"));
+    assert_fine(r, fd);
+}
 
 #endif
