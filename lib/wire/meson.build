@@ -55,6 +55,7 @@ unit_tests += [
   ['wire', 'etcd_range', files('test_etcd_range.c'), dep_base],
   ['wire', 'gateway', files('grpc/test_gateway.c'), dep_gateway],
   ['wire', 'grpc', files('grpc/test_grpc.c', 'grpc/grpc_testing.c'), dep_wire],
+  ['wire', 'grpc_account', files('grpc/test_grpc_account.c', 'grpc/grpc_testing.c'), dep_wire],
   ['wire', 'grpc_budget', files('grpc/test_grpc_budget.c', 'grpc/grpc_testing.c'), dep_wire],
   ['wire', 'grpc_client', files('grpc/test_grpc_client.c'), dep_wire],
   ['wire', 'grpc_gate', files('grpc/test_gate.c', 'grpc/grpc_testing.c'), dep_wire],

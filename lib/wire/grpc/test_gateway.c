@@ -380,6 +380,29 @@ static void a_long_message_of_a_websocket_comes_in_fragments(void **state)
     assert_said(t, ",\"lease\":\"1\"}}");
 }
 
+static void handle_with_header(void *ctx, struct http_exchange *x)
+{
+    static const struct http_header origin = {SLICE_LIT("Access-Control-Allow-Origin"),
+                                              SLICE_LIT("*")};
+    struct rig *t = ctx;
+
+    x->peer = &t->peer;
+    gateway_handle(t->gateway, x, x->req->path, &origin, 1);
+}
+
+static void the_callers_headers_are_added_to_the_response(void **state)
+{
+    static const char *const paths[] = {"/echo", "/echoes", "/other"};
+    struct rig *t = *state;
+
+    http1_free(t->h);
+    t->h = http1_new(handle_with_header, t, LIMIT_HTTP1_BODY);
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        post(t, paths[i], "", "{}");
+        assert_said(t, "\r\nAccess-Control-Allow-Origin: *\r\n");
+    }
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -402,6 +425,7 @@ int main(void)
         T(responses_count_in_the_budget_until_they_are_json),
         T(a_long_line_is_one_chunk_and_the_next_ones_wait),
         T(a_long_message_of_a_websocket_comes_in_fragments),
+        T(the_callers_headers_are_added_to_the_response),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -114,6 +114,22 @@ static void unfinished_requests_are_bounded_per_connection(void **state)
     assert_uint_in_range(refused, 50, 100); /* the limit has room for 1024 requests of 64 KiB */
 }
 
+static void a_call_that_was_let_run_may_answer_though_others_wait(void **state)
+{
+    struct rig *r = *state;
+    static struct outcome o[40];
+    cleanup_free uint8_t *big = xcalloc(1, UNREAD);
+
+    ask(r, "/t.S/Later", &o[0]);
+    struct grpc_call *early = r->app.waiting;
+    ask(r, "/t.S/Later", &o[1]);
+    grpc_call_send_parts(r->app.waiting, &(struct slice){big, UNREAD}, 1);
+    for (size_t i = 2; i < ARRAY_LEN(o); i++)
+        ask(r, "/t.S/Later", &o[i]);
+    assert_true(grpc_call_may_answer(r->app.waiting));
+    assert_false(grpc_call_may_answer(early));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -121,6 +137,7 @@ int main(void)
         T(answers_to_a_stream_of_messages_are_read_or_it_ends),
         T(unread_events_hold_up_no_other_call),
         T(unfinished_requests_are_bounded_per_connection),
+        T(a_call_that_was_let_run_may_answer_though_others_wait),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

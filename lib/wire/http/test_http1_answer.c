@@ -52,6 +52,8 @@ static const struct {
      "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early\r\nX: y\r\n\r\n"
      "HTTP/1.1 412 Precondition Failed\r\nContent-Length: 1\r\n\r\na",
      "412 k a end"},
+    {"GET", "HTTP/1.1 304 Not Modified\r\nContent-Length: 3\r\n\r\n", "304 k  end"},
+    {"HEAD", "HTTP/1.1 103 Early\r\n\r\n" OK "Content-Length: 3\r\n\r\n", "200 k  end"},
     /* cut off */
     {"GET", "", "no: the connection ended without an answer"},
     {"GET", "HTTP/1.1 20", "no: the connection ended before the answer did"},
@@ -148,12 +150,28 @@ static void heads_are_bounded(void **state)
     }
 }
 
+static void chunk_extensions_are_bounded(void **state)
+{
+    cleanup_buf struct buf in = {.max = SIZE_MAX}, out = {.max = SIZE_MAX};
+    struct http1_answer a;
+
+    buf_append_str(&in, OK "Transfer-Encoding: chunked\r\n\r\n");
+    for (int i = 0; i < 10; i++) /* The extensions of eight chunks just fit. */
+        buf_printf(&in, "1;%0127d\r\nx\r\n", 0);
+    http1_answer_init(&a);
+    http1_answer_next(&a, "GET");
+    assert_string_equal(read_all(&a, buf_slice(&in), &out, false),
+                        "200 k xxxxxxxxno: too many chunk extensions");
+    http1_answer_deinit(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(answers_are_read_whole_and_byte_by_byte),
         cmocka_unit_test(one_answer_follows_another),
         cmocka_unit_test(heads_are_bounded),
+        cmocka_unit_test(chunk_extensions_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

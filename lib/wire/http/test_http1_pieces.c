@@ -400,6 +400,45 @@ static void a_body_is_asked_for_once_and_counts_until_the_response_begins(void *
     peer_deinit(&p);
 }
 
+/* Later bytes would be taken for the lost ones, so the connection has to end. */
+static void nothing_follows_a_response_that_had_no_room(void **state)
+{
+    enum { WHOLE, BEGIN, END, QUEUED, STEPS };
+
+    for (int step = 0; step < STEPS; step++) {
+        struct peer p;
+        peer_init(&p);
+        struct buf *out = http1_output(p.h);
+        http1_feed(p.h,
+                   SLICE_LIT("GET /1 HTTP/1.1\r\nHost: a\r\n\r\nGET /2 HTTP/1.1\r\nHost: a\r\n\r\n"
+                             "GET /3 HTTP/1.1\r\nHost: a\r\n\r\n"));
+        struct http_exchange *x = p.pending[0];
+        const size_t max = out->max;
+        if (step == END || step == QUEUED)
+            x->ops->begin(x, 200, NULL, 0);
+        if (step == QUEUED)
+            answer(p.pending[1]);
+        /* The output is emptied, and has room for the last chunk at most. */
+        buf_deinit(out);
+        buf_init(out, step == QUEUED ? strlen("0\r\n\r\n") : 1);
+        if (step == BEGIN)
+            x->ops->begin(x, 200, NULL, 0);
+        if (step == WHOLE) {
+            answer(x);
+        } else {
+            assert_int_equal(x->ops->send(x, SLICE_LIT("piece")), step == BEGIN ? 0 : -ENOBUFS);
+            x->ops->end(x);
+        }
+        out->max = max;
+        if (step != QUEUED)
+            answer(p.pending[1]);
+        answer(p.pending[2]);
+        assert_string_equal(buf_cstr(out), step == QUEUED ? "0\r\n\r\n" : "");
+        assert_true(http1_done(p.h));
+        peer_deinit(&p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -416,6 +455,7 @@ int main(void)
         cmocka_unit_test(reading_stops_exactly_when_the_responses_fill_the_queue),
         cmocka_unit_test(a_handler_is_woken_once_and_each_step_calls_the_hook),
         cmocka_unit_test(a_body_is_asked_for_once_and_counts_until_the_response_begins),
+        cmocka_unit_test(nothing_follows_a_response_that_had_no_room),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

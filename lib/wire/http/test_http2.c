@@ -4,6 +4,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include "wire/http/hpack.h"
 #include "wire/http/http2_testing.h"
 
 static void request_and_answer_with_trailers(void **state)
@@ -340,6 +341,22 @@ static void garbage_ends_the_connection(void **state)
     pair_deinit(&p);
 }
 
+static void too_many_fields_are_refused_and_the_stream_goes_on(void **state)
+{
+    static const struct http_header many[HPACK_FIELDS_MAX + 1];
+    struct pair p;
+
+    pair_init(&p);
+    assert_null(http2_request(p.client.h, many, ARRAY_LEN(many), true, NULL));
+    http2_request(p.client.h, request, ARRAY_LEN(request), true, NULL);
+    run(&p);
+    assert_int_equal(http2_respond(p.server.s, many, ARRAY_LEN(many), true), -ENOBUFS);
+    assert_int_equal(http2_respond(p.server.s, ok, 1, true), 0);
+    run(&p);
+    assert_string_equal(p.client.log, "HEC");
+    pair_deinit(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +376,7 @@ int main(void)
         cmocka_unit_test(a_request_that_still_waits_can_be_reset),
         cmocka_unit_test(goaway_refuses_requests_not_yet_sent),
         cmocka_unit_test(garbage_ends_the_connection),
+        cmocka_unit_test(too_many_fields_are_refused_and_the_stream_goes_on),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -151,6 +151,63 @@ static void a_client_without_streams_does_not_ping(void **state)
     pair_deinit(&p);
 }
 
+static void an_incomplete_frame_or_header_block_counts_as_memory(void **state)
+{
+    /* A HEADERS frame without END_HEADERS, whose payload is the field ":method: GET". */
+    const struct slice frame = SLICE_LIT("\0\0\1\1\0\0\0\0\1\x82");
+    struct pair p;
+
+    pair_init(&p);
+    run(&p);
+    assert_int_equal(http2_unparsed_memory(p.server.h), 0);
+    assert_int_equal(http2_feed(p.server.h, slice_of(frame.p, 5), p.now_ns), 0);
+    assert_uint_in_range(http2_unparsed_memory(p.server.h), 5, FRAME_BYTES);
+    assert_int_equal(http2_feed(p.server.h, slice_skip(frame, 5), p.now_ns), 0);
+    assert_true(http2_unparsed_memory(p.server.h) >= LIMIT_HEADER_BYTES);
+    pair_deinit(&p);
+}
+
+static void a_held_stream_receives_only_its_window_until_more_is_expected(void **state)
+{
+    struct pair p;
+
+    pair_init_conf(&p, (struct http2_conf){.stream_window = FRAME_BYTES}, (struct http2_conf){0});
+    struct http2_stream *s = open_stream(&p, false);
+    http2_stream_hold(s);
+    assert_int_equal(http2_send(p.client.s, slice_of(body, sizeof body)), 0);
+    run(&p);
+    assert_int_equal(p.server.body.n, FRAME_BYTES);
+    http2_stream_expect(s, 100);
+    http2_stream_hold(s);
+    run(&p);
+    assert_int_equal(p.server.body.n, 2 * FRAME_BYTES + 100);
+    http2_stream_expect(s, 0);
+    run(&p);
+    assert_int_equal(p.server.body.n, sizeof body);
+    pair_deinit(&p);
+}
+
+/* An increment of 0 would be a protocol error (RFC 9113, 6.9). */
+static void a_window_is_not_widened_by_nothing_or_in_vain(void **state)
+{
+    static const struct {
+        bool request_ends, reset;
+        size_t more;
+    } cases[] = {{false, false, 0}, {true, false, 1}, {false, true, 1}};
+    struct pair p;
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        pair_init(&p);
+        struct http2_stream *s = open_stream(&p, cases[i].request_ends);
+        if (cases[i].reset)
+            http2_reset(s, HTTP2_CANCEL);
+        const size_t before = http2_output(p.server.h)->n;
+        http2_stream_expect(s, cases[i].more);
+        assert_int_equal(http2_output(p.server.h)->n, before);
+        pair_deinit(&p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -159,6 +216,9 @@ int main(void)
         cmocka_unit_test(only_streams_that_made_no_progress_are_reset),
         cmocka_unit_test(nothing_is_sent_after_the_end_or_a_reset),
         cmocka_unit_test(a_client_without_streams_does_not_ping),
+        cmocka_unit_test(an_incomplete_frame_or_header_block_counts_as_memory),
+        cmocka_unit_test(a_held_stream_receives_only_its_window_until_more_is_expected),
+        cmocka_unit_test(a_window_is_not_widened_by_nothing_or_in_vain),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

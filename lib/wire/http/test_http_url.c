@@ -34,10 +34,29 @@ static void urls_are_taken_apart(void **state)
 static void other_text_is_no_url(void **state)
 {
     static const char *const no[] = {
-        "",           "127.0.0.1:2380", "unix:///run/x",     "http://",          "http://:80",
-        "http://a:0", "http://a:65536", "http://a:x",        "http://a:",        "http://user@a",
-        "http://a b", "http://a/b c",   "http://a/#part",    "http://[::1",      "http://[::1]x",
-        "http://[]",  "http://a\r\nb",  "http://a/\r\nX: y", "http://a?no-path",
+        "",
+        "127.0.0.1:2380",
+        "unix:///run/x",
+        "http://",
+        "http://:80",
+        "http://a:0",
+        "http://a:65536",
+        "http://a:x",
+        "http://a:",
+        "http://user@a",
+        "http://a b",
+        "http://a/b c",
+        "http://a/#part",
+        "http://[::1",
+        "http://[::1]x",
+        "http://[]",
+        "http://a\r\nb",
+        "http://a/\r\nX: y",
+        "http://a?no-path",
+        "http://a:000080",
+        "http://a:-1",
+        "http://a/\x7f",
+        "http://a{b",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(no); i++) {

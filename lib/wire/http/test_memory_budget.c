@@ -242,6 +242,54 @@ static void slow_readers_of_other_accounts_do_not_stop_a_modest_list(void **stat
     memory_holder_close(&modest.memory);
 }
 
+static void the_limit_has_a_default_and_a_minimum(void **state)
+{
+    static const uint64_t cases[][3] = {
+        {0, 2 * LIMIT, LIMIT}, {LIMIT, MIB, LIMIT}, {1, LIMIT, MEMORY_LIMIT_MIN}};
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct memory_budget *b = memory_budget_new(cases[i][0], cases[i][1], (uint64_t[2]){0});
+        assert_int_equal(b->limit, cases[i][2]);
+        memory_budget_free(b);
+    }
+    memory_budget_free(NULL);
+}
+
+static void a_holder_without_an_account_is_not_counted(void **state)
+{
+    struct memory_holder zeroed = {0}, *const holders[] = {NULL, &zeroed};
+
+    memory_holder_note_user(&zeroed, SLICE_LIT("alice"));
+    for (size_t i = 0; i < ARRAY_LEN(holders); i++) {
+        assert_null(memory_claim_take(holders[i], MEMORY_LEASES, 1).account);
+        assert_int_equal(memory_room_at_best(holders[i]), SIZE_MAX);
+    }
+    assert_int_equal(send_budget_allowance(NULL), SIZE_MAX);
+    assert_int_equal(send_budget_allowance(&(struct send_account){0}), SIZE_MAX);
+}
+
+static void a_response_beyond_all_shares_leaves_half_of_the_reserve(void **state)
+{
+    take(0, MEMORY_RESPONSES, LIMIT / 2);
+    assert_int_equal(memory_budget_spare(budget), LIMIT / 2 - LIMIT / 16);
+    take(1, MEMORY_REQUESTS, LIMIT / 2);
+    assert_int_equal(memory_budget_spare(budget), 0);
+}
+
+static void only_an_account_with_a_connection_can_give_way(void **state)
+{
+    struct memory_claim claim = memory_claim_take(&clients[0], MEMORY_REQUESTS, 8 * MIB);
+
+    memory_holder_close(&clients[0]);
+    assert_null(memory_largest_account(budget, MEMORY_USES));
+    take(1, MEMORY_CONNECTIONS, MIB);
+    take(1, MEMORY_LEASES, 4 * MIB); /* Closing its connections would not free these. */
+    take(2, MEMORY_WATCHERS, 2 * MIB);
+    assert_ptr_equal(memory_largest_account(budget, MEMORY_USES), clients[2].account);
+    assert_ptr_equal(memory_largest_account(budget, MEMORY_CONNECTIONS), clients[1].account);
+    memory_claim_release(&claim);
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -259,6 +307,10 @@ int main(void)
         T(busy_accounts_divide_the_slice),
         T(slow_readers_of_other_accounts_do_not_stop_a_modest_list),
         T(a_large_response_leaves_room_for_a_connection),
+        cmocka_unit_test(the_limit_has_a_default_and_a_minimum),
+        cmocka_unit_test(a_holder_without_an_account_is_not_counted),
+        T(a_response_beyond_all_shares_leaves_half_of_the_reserve),
+        T(only_an_account_with_a_connection_can_give_way),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
