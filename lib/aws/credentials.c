@@ -104,9 +104,9 @@ static int from_profile(struct aws_client *c, const struct aws_source *s, struct
     profile = profile ?: "default";
     const int r = read_text(a, path, &text, e);
     /* A default credentials file that is missing or unreadable is skipped, because a service's
-     * sandbox may hide its home directory. */
+     * sandbox may hide its home directory, and its home may be /dev/null. */
     if (r < 0)
-        return !is_named && (r == -ENOENT || r == -EACCES) ? NOT_CONFIGURED : r;
+        return !is_named && (r == -ENOENT || r == -ENOTDIR || r == -EACCES) ? NOT_CONFIGURED : r;
     const struct aws_credentials found = {
         aws_profile_value(a, slice_str(text), profile, "aws_access_key_id"),
         aws_profile_value(a, slice_str(text), profile, "aws_secret_access_key"),

@@ -158,6 +158,19 @@ static void a_role_is_assumed_with_the_credentials_that_are_found(void **state)
         assert_has(stub.requests[i], "Credential=variable/");
 }
 
+/* The account of a service often has /dev/null as its home. */
+static void a_home_that_is_no_directory_has_no_profiles(void **state)
+{
+    begin();
+    stub_add(&stub, 200, "", METADATA("container"));
+    stub_start(&stub);
+    setenv("HOME", put("file", ""), 1);
+    setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", stub.url, 1);
+    assert_finds((struct aws_source){0}, "container");
+    assert_fails((struct aws_source){.profile = "named"}, -ENOTDIR, ".aws/credentials");
+    end();
+}
+
 static const char *decoded(const struct json *body, const char *name)
 {
     const struct slice text = json_get_str(body, name);
@@ -214,6 +227,7 @@ int main(void)
         cmocka_unit_test(a_container_shows_its_token_and_prefers_that_of_the_file),
         cmocka_unit_test(a_role_is_assumed_with_the_credentials_that_are_found),
         cmocka_unit_test(a_login_is_signed_for_the_sts_that_vault_expects),
+        cmocka_unit_test(a_home_that_is_no_directory_has_no_profiles),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
