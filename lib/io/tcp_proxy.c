@@ -274,7 +274,8 @@ static int limit_silence(uv_tcp_t *tcp, unsigned seconds)
     const unsigned ms = seconds * 1000;
     int fd = -1;
     /* Keepalives begin well before the limit, or a single lost one would end the connection. */
-    const int r = uv_fileno((uv_handle_t *)tcp, &fd) ?: uv_tcp_keepalive(tcp, 1, seconds / 2);
+    const int r =
+        uv_fileno((uv_handle_t *)tcp, &fd) ?: uv_tcp_keepalive(tcp, 1, MAX(seconds / 2, 1U));
 
     return r ?: setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms) < 0 ? -errno : 0;
 }

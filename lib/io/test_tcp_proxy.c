@@ -285,6 +285,13 @@ static void clients_beyond_the_limit_are_disconnected(void **state)
     finish();
 }
 
+static void the_shortest_limit_of_silence_lets_clients_through(void **state)
+{
+    start((struct tcp_proxy_conf){.silence_s = 1}, ENDPOINTS);
+    assert_int_equal(endpoint_of_next_client(), 0);
+    finish();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -298,6 +305,7 @@ int main(void)
         cmocka_unit_test(the_lowest_penalty_gets_the_client),
         cmocka_unit_test(no_byte_passes_during_a_check_which_may_outlast_the_loop),
         cmocka_unit_test(clients_beyond_the_limit_are_disconnected),
+        cmocka_unit_test(the_shortest_limit_of_silence_lets_clients_through),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
