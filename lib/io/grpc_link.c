@@ -301,6 +301,11 @@ static void on_dial(uv_timer_t *t)
         uv_timer_start(&l->dial, on_dial, TICK_MS, 0);
         return;
     }
+    /* The owner may have vacated the endpoint since it was chosen. */
+    if (l->conf.endpoints[l->at].vacant) {
+        l->address = 0;
+        advance(l);
+    }
     struct link_conn *c = xcalloc(1, sizeof *c);
     c->link = l;
     c->to = &l->conf.endpoints[l->at];

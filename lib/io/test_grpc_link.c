@@ -189,6 +189,14 @@ static void a_response_waits_while_the_link_does_not_read(void **state)
     assert_ends_with(GRPC_OK);
 }
 
+static void an_endpoint_that_is_vacated_before_its_turn_is_not_dialled(void **state)
+{
+    open_link(2, 0);
+    endpoints[0].vacant = true;
+    RUN_UNTIL(&rig, grpc_link_client(the_link));
+    assert_string_equal(seen.changes, "1: ready;");
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 int main(void)
@@ -201,6 +209,7 @@ int main(void)
         T(a_server_that_stops_is_left),
         T(closing_ends_open_calls_later_and_reports_no_change),
         T(a_response_waits_while_the_link_does_not_read),
+        T(an_endpoint_that_is_vacated_before_its_turn_is_not_dialled),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
