@@ -155,6 +155,7 @@ static inline int dial_with(struct rig *r, int rcvbuf)
     struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons(r->port)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
+    assert(fd >= 0);
     if (rcvbuf)
         setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &rcvbuf, sizeof rcvbuf);
     a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -173,6 +174,7 @@ static inline int dial_between(struct rig *r, const char *from, const char *to)
     struct sockaddr_in a;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
+    assert(fd >= 0);
     uv_ip4_addr(from, 0, &a);
     assert_int_equal(bind(fd, (struct sockaddr *)&a, sizeof a), 0);
     uv_ip4_addr(to, r->port, &a);

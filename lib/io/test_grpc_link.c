@@ -99,6 +99,7 @@ static void a_link_passes_over_endpoints_that_are_vacant_or_refuse(void **state)
     struct sockaddr_in a = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
     cleanup_close int refusing = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
+    assert(refusing >= 0);
     assert_int_equal(bind(refusing, (struct sockaddr *)&a, sizeof a), 0);
     getsockname(refusing, (struct sockaddr *)&a, &(socklen_t){sizeof a});
     endpoints[2] = (struct grpc_endpoint){"127.0.0.1", ntohs(a.sin_port)};

@@ -38,6 +38,7 @@ static void start(struct tcp_proxy_conf given, size_t listening)
     for (size_t i = 0; i < ENDPOINTS; i++) {
         struct sockaddr_in a = {AF_INET, 0, {htonl(INADDR_LOOPBACK + (uint32_t)i)}};
         endpoints[i] = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        assert(endpoints[i] >= 0);
         assert_int_equal(bind(endpoints[i], (struct sockaddr *)&a, sizeof a), 0);
         getsockname(endpoints[i], (struct sockaddr *)&a, &(socklen_t){sizeof a});
         uv_ip4_name(&a, conf.endpoints[i].host, sizeof conf.endpoints[i].host);
@@ -73,6 +74,7 @@ static int dial(void)
 {
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
+    assert(fd >= 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&front, sizeof front), 0);
     assert_int_equal(send(fd, "x", 1, MSG_NOSIGNAL), 1);
     return fd;
@@ -110,6 +112,16 @@ static int serve(int client, int *ret_fd)
     }
 }
 
+/* Returns the socket of the first endpoint, which has to get the client. */
+static int serve_at_first(int client)
+{
+    int fd = -1;
+
+    assert_int_equal(serve(client, &fd), 0);
+    assert(fd >= 0);
+    return fd;
+}
+
 static int endpoint_of_next_client(void)
 {
     cleanup_close int client = dial(), server = -1;
@@ -130,9 +142,9 @@ static void a_client_that_has_half_closed_gets_its_response(void **state)
     char text[8] = "";
 
     start((struct tcp_proxy_conf){.silence_s = 60}, ENDPOINTS);
-    cleanup_close int client = dial(), server = -1;
+    cleanup_close int client = dial();
     shutdown(client, SHUT_WR);
-    assert_int_equal(serve(client, &server), 0);
+    cleanup_close int server = serve_at_first(client);
     assert_true(has_ended(server));
     assert_int_equal(send(server, "late", 4, 0), 4);
     shutdown(server, SHUT_WR);
@@ -144,11 +156,9 @@ static void a_client_that_has_half_closed_gets_its_response(void **state)
 
 static void a_reset_by_the_endpoint_ends_the_client(void **state)
 {
-    int server = -1;
-
     start((struct tcp_proxy_conf){0}, ENDPOINTS);
     cleanup_close int client = dial();
-    assert_int_equal(serve(client, &server), 0);
+    const int server = serve_at_first(client);
     setsockopt(server, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
     close(server);
     assert_true(has_ended(client));
@@ -165,8 +175,7 @@ static void a_slow_reader_holds_up_the_sender_and_loses_nothing(void **state)
     for (size_t i = 0; i < sizeof pattern; i++)
         pattern[i] = (uint8_t)(i % PERIOD);
     start((struct tcp_proxy_conf){0}, ENDPOINTS);
-    cleanup_close int client = dial(), server = -1;
-    assert_int_equal(serve(client, &server), 0);
+    cleanup_close int client = dial(), server = serve_at_first(client);
     for (int idle = 0; idle < IDLE_TURNS; uv_run(&loop, UV_RUN_NOWAIT)) {
         const ssize_t n = send(client, pattern + sent % PERIOD, PIECE, MSG_DONTWAIT);
         idle = n > 0 ? 0 : idle + 1;
@@ -277,8 +286,7 @@ static void no_byte_passes_during_a_check_which_may_outlast_the_loop(void **stat
 static void clients_beyond_the_limit_are_disconnected(void **state)
 {
     start((struct tcp_proxy_conf){.connections_max = 1}, ENDPOINTS);
-    cleanup_close int client = dial(), server = -1;
-    assert_int_equal(serve(client, &server), 0);
+    cleanup_close int client = dial(), server = serve_at_first(client);
     assert_int_equal(endpoint_of_next_client(), -1);
     assert_int_equal(send(server, "y", 1, 0), 1);
     assert_false(has_ended(client));
