@@ -126,8 +126,9 @@ static int run_locked(struct session *s, const struct place *p, int64_t rev, cha
         return ctl_error(CTL_ERROR, "exec: \"%s\": %s", argv[0], strerror(-r));
     for (;;) {
         enum session_event event = warned ? SESSION_CHILD : session_wait(s, NULL);
-        if (event == SESSION_CHILD)
-            break; /* process_wait waits for it if it only stopped, or if the lock is lost anyway */
+        /* SIGCHLD also comes when the command stops or continues, as with Ctrl-Z and fg. */
+        if (event == SESSION_CHILD && (warned || process_ends_within(pid, 0)))
+            break;
         /* The terminal has told the child about Ctrl-C; a kill of ours it would not hear of. */
         if (event == SESSION_INTERRUPTED && s->signal == SIGTERM)
             kill(pid, SIGTERM);

@@ -29,7 +29,7 @@ void session_close(struct session *s);
 enum session_event {
     SESSION_MESSAGE,     /* something is there to receive on stream */
     SESSION_INTERRUPTED, /* a signal; once */
-    SESSION_CHILD,       /* a child has ended */
+    SESSION_CHILD,       /* a child has ended, stopped or continued */
     SESSION_RECONNECTED, /* stream is lost: open it again */
     SESSION_EXPIRED,     /* the lease is gone, or was not renewed in time */
 };

@@ -1,6 +1,7 @@
 """etcdctl lock and elect among signals and lost leases."""
 import contextlib
 import os
+import pathlib
 import signal
 
 import pytest
@@ -89,3 +90,15 @@ def test_a_lock_outlasts_a_restart_and_its_holder_learns_of_its_loss(shared, spa
     until(lambda: metric(shared, RENEWALS) > 0)
     shared.api.LeaseRevoke(ID=queue(shared.api, key)[0].lease)
     assert holder.wait(PATIENCE_S) == 1 and "session expired" in holder.stderr.read()
+
+
+@pytest.mark.slow
+def test_the_lease_is_renewed_after_the_command_was_stopped_and_continued(shared, spawn, key):
+    holder = spawn("lock", key.decode(), "--ttl=6", *COMMAND)
+    with command_of(holder) as pid:
+        os.kill(pid, signal.SIGSTOP)
+        until(lambda: "State:\tT" in pathlib.Path(f"/proc/{pid}/status").read_text())
+        os.kill(pid, signal.SIGCONT)
+        before = metric(shared, RENEWALS)
+        until(lambda: metric(shared, RENEWALS) >= before + 2 or not queue(shared.api, key))
+        assert queue(shared.api, key), "the lock was lost while its command ran"
