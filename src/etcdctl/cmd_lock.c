@@ -125,9 +125,9 @@ static int run_locked(struct session *s, const struct place *p, int64_t rev, cha
     if (r < 0)
         return ctl_error(CTL_ERROR, "exec: \"%s\": %s", argv[0], strerror(-r));
     for (;;) {
-        enum session_event event = warned ? SESSION_CHILD : session_wait(s, NULL);
+        enum session_event event = warned ? session_wait_signal(s) : session_wait(s, NULL);
         /* SIGCHLD also comes when the command stops or continues, as with Ctrl-Z and fg. */
-        if (event == SESSION_CHILD && (warned || process_ends_within(pid, 0)))
+        if (event == SESSION_CHILD && process_ends_within(pid, 0))
             break;
         /* The terminal has told the child about Ctrl-C; a kill of ours it would not hear of. */
         if (event == SESSION_INTERRUPTED && s->signal == SIGTERM)

@@ -121,6 +121,12 @@ static enum session_event take_signal(struct session *s)
     return SESSION_CHILD;
 }
 
+enum session_event session_wait_signal(struct session *s)
+{
+    poll(&(struct pollfd){.fd = s->signal_fd, .events = POLLIN}, 1, -1);
+    return take_signal(s);
+}
+
 /* The connection is lost: a new one, before the lease ends. */
 static enum session_event reconnect(struct session *s)
 {

@@ -35,6 +35,8 @@ enum session_event {
 };
 /* Keeps the lease alive until something happens. stream: whose messages are waited for, or NULL. */
 enum session_event session_wait(struct session *s, struct client_stream *stream);
+/* Waits only for a signal, as after SESSION_EXPIRED. Gives SESSION_INTERRUPTED or SESSION_CHILD. */
+enum session_event session_wait_signal(struct session *s);
 
 /* A call whose failure is told by the caller. 0 or negative with the words in e. */
 int session_call(struct session *s, const char *path, const ProtobufCMessage *request,

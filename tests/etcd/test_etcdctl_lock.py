@@ -102,3 +102,13 @@ def test_the_lease_is_renewed_after_the_command_was_stopped_and_continued(shared
         before = metric(shared, RENEWALS)
         until(lambda: metric(shared, RENEWALS) >= before + 2 or not queue(shared.api, key))
         assert queue(shared.api, key), "the lock was lost while its command ran"
+
+
+@pytest.mark.slow
+def test_sigterm_reaches_the_command_after_the_lease_is_lost(api, spawn, key):
+    holder = spawn("lock", key.decode(), "--ttl=6", *COMMAND)
+    with command_of(holder):
+        api.LeaseRevoke(ID=queue(api, key)[0].lease)
+        assert "lease expired while the command runs" in holder.stderr.readline()
+        holder.terminate()
+        assert holder.wait(PATIENCE_S) == 128 + signal.SIGTERM
