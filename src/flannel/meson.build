@@ -15,3 +15,5 @@ unit_tests += [['flannel', 'flannel_policy', files('policy/test_policy.c'), dep_
 foreach name : ['choose', 'lease', 'network']
   unit_tests += [['flannel', 'flannel_' + name, files('model/test_' + name + '.c'), dep_flannel]]
 endforeach
+unit_tests += [['flannel', 'flannel_wireguard', files('test_wireguard.c'),
+  [dep_flannel, declare_dependency(link_args: '-Wl,--wrap=nl_talk,--wrap=link_ensure')]]]
