@@ -1,10 +1,12 @@
 """flanneld after changes by an operator: copied files, reservations, new configurations, and what others have left."""
+import contextlib
 import json
 import shutil
 
 import pytest
 
-from harness.lan import ETCD, PREFIX, Lan, lacks
+from harness.lan import ETCD, PREFIX, Lan, Namespace, lacks
+from harness.ring import program
 from harness.wait import until
 
 pytestmark = pytest.mark.skipif(bool(lacks("vxlan")), reason=lacks("vxlan") or "")
@@ -142,3 +144,53 @@ def test_iface_can_reach_takes_the_source_address_of_the_route(lan):
     a = lan.host()
     a.net.shell("ip addr add 192.0.2.1/24 dev eth0; ip route add 203.0.113.0/24 via 192.0.2.9")
     assert json.loads(lan.get(a.start("--iface-can-reach=203.0.113.1").key))["PublicIP"] == "192.0.2.1"
+
+
+def test_a_static_route_to_a_peers_subnet_stays_and_is_reported(lan):
+    a, b = lan.host(), lan.host().start()
+    subnet = b.env["SUBNET"].replace(".1/", ".0/")
+    a.net.shell(f"ip route add {subnet} via 198.18.255.1 proto static")
+    a.spawn().logs(f"did not make is in the place of the route to {subnet}")
+    assert not a.routes() and "proto static" in a.net.run("ip", "route", "show", subnet)
+    a.net.shell(f"ip route del {subnet}")
+    until(lambda: a.routes() == {subnet})
+
+
+@pytest.mark.parametrize("flags, address", [
+    (["--iface-regex=^192\\.0"], "192.0.2.1"), (["--iface-regex=^none", "--iface-regex=^up"], "192.0.2.1"),
+    (["--iface-regex=^up", "--iface=eth0"], "198.18.0.2")])
+def test_iface_regex_matches_addresses_and_names_after_iface(lan, flags, address):
+    a = lan.host()
+    a.net.shell("ip link add up1 up type veth peer name end1; ip link set end1 up; ip addr add 192.0.2.1/24 dev up1")
+    assert json.loads(lan.get(a.start(*flags).key))["PublicIP"] == address
+
+
+def test_what_cannot_work_is_named_and_takes_no_subnet(lan):
+    for backend, options, members, flags, words in [
+            ("host-gw", {}, {}, ["--public-ip=192.0.2.1"], "does not work through NAT"),
+            ("vxlan", {"MTU": 100}, {}, [], "MTU of 100 is too small"),
+            ("vxlan", {}, {}, ["--iface-regex=("], "--iface-regex '\\('"),
+            ("udp", {}, {"EnableIPv6": True, "IPv6Network": "fd00:5::/48"}, [], "does not carry IPv6"),
+            ("extension", {"PreStartupCommand": "ls /no/such/file"}, {}, [], "No such file")]:
+        lan.configure(backend, options, **members)
+        a = lan.host().spawn(*flags).logs(words)
+        a.stop()
+        assert not a.env and not lan.ctl("get", "--prefix", f"{PREFIX}/subnets/"), words
+
+
+def test_a_command_that_hangs_does_not_delay_the_stop(lan):
+    a = lan.host()
+    (a.dir / "hang").write_text(f"touch {a.dir}/began; exec sleep 600")
+    lan.configure("extension", {"PreStartupCommand": f"sh {a.dir}/hang"})
+    a.spawn()
+    until((a.dir / "began").exists)
+    assert a.stop() == 0
+
+
+@pytest.mark.parametrize("word, message", [
+    ("--kube-subnet-mgr", "not supported"), ("--subnet-file=", "must not be empty"), ("--subnet-lease-ttl=1500ms", "whole seconds"),
+    ("--public-ip=2001:db8::1", "of that family"), ("--iface-can-reach=name", "not an IP address"), ("false", "--flag=false")])
+def test_wrong_flags_end_with_status_2(tmp_path, word, message):
+    with contextlib.closing(Namespace()) as net:
+        done = net.attempt(program("flanneld"), f"--subnet-file={tmp_path}/env", "--ip-masq", word)
+    assert done.returncode == 2 and message in done.stderr
