@@ -1,5 +1,7 @@
 """skydns as dig and delv see it: records, changes, forwarding, DNSSEC and transports."""
 import base64
+import contextlib
+import fcntl
 import os
 import select
 import shutil
@@ -7,8 +9,10 @@ import signal
 import socket
 import struct
 import subprocess
+import urllib.error
 import urllib.request
 import uuid
+from concurrent import futures
 
 import pytest
 from cryptography.hazmat.primitives import serialization as form
@@ -260,6 +264,35 @@ def test_forwarding(store, start):
     assert s.dig("new.far.test").status == "SERVFAIL"
 
 
+@pytest.fixture
+def name_server():
+    """A socket on which the test plays a name server."""
+    with socket.socket(type=socket.SOCK_DGRAM) as server:
+        server.bind(("127.0.0.1", 0))
+        server.settimeout(PATIENCE_S)
+        yield server
+
+
+def test_a_server_that_rejects_edns_is_asked_without_it(store, start, name_server):
+    """RFC 6891, section 6.2.2. Such a server may leave the question out. The client uses TCP, and so waits on its connection."""
+    s = start(new_keys(store), "-nameservers", f"127.0.0.1:{name_server.getsockname()[1]}", "-rtimeout", "60s")
+    with futures.ThreadPoolExecutor() as pool:
+        asked = pool.submit(s.dig, "a.test", "+tcp")
+        query, source = name_server.recvfrom(512)
+        assert query[10:12] == b"\0\1"
+        name_server.sendto(query[:2] + struct.pack(">5H", 0x8181, 0, 0, 0, 0), source)
+        query, source = name_server.recvfrom(512)
+        assert query[10:12] == b"\0\0"
+        name_server.sendto(query[:2] + struct.pack(">5H", 0x8180, 1, 1, 0, 0) + query[12:] +
+                           struct.pack(">3HIH4B", 0xC00C, 1, 1, 60, 4, 192, 0, 2, 1), source)
+        assert asked.result().data == ["192.0.2.1"]
+
+
+def test_a_silent_name_server_is_given_up_after_rtimeout(store, start, name_server):
+    s = start(new_keys(store), "-nameservers", f"127.0.0.1:{name_server.getsockname()[1]}", "-rtimeout", "20ms")
+    assert s.dig("a.test").status == "SERVFAIL" and b"\1a\4test\0" in name_server.recv(512)
+
+
 def test_a_response_with_another_id_or_question_is_ignored(store, start):
     with socket.socket(type=socket.SOCK_DGRAM) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
         server.bind(("127.0.0.1", 0))
@@ -390,6 +423,62 @@ def test_transports_and_metrics(store, start, tmp_path):
     assert s.dig("1.many" + D, "+edns=1", "+noednsneg").status == "BADVERS"
     with urllib.request.urlopen(f"http://127.0.0.1:{metrics}/metrics") as page:
         assert 'skydns_skydns_dns_error_count_total{cause="truncated",system="auth"} 2' in page.read().decode()
+
+
+@contextlib.contextmanager
+def activated(keys, sockets, names, *flags):
+    """Runs skydns as systemd does, with the sockets from descriptor 3 on."""
+    fds = [fcntl.fcntl(s, fcntl.F_DUPFD_CLOEXEC, 100) for s in sockets]
+    moves = " ".join(f"{n}<&{fd}" for n, fd in enumerate(fds, 3))
+    with subprocess.Popen(["bash", "-c", f'LISTEN_PID=$$ exec "$@" {moves}', "bash", program("skydns"), "-systemd", "-no-rec", *keys.flags, *flags],
+                          env={**inherited_environment(), "LISTEN_FDS": str(len(fds)), "LISTEN_FDNAMES": names},
+                          pass_fds=fds, stderr=subprocess.PIPE, text=True) as process:
+        for fd in fds:
+            os.close(fd)
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+def test_systemds_sockets_are_served_also_after_a_new_configuration(store, tmp_path):
+    pki, keys, port, tls = Pki(tmp_path), new_keys(store, records={"a": {"host": "10.0.0.1"}}), free_port(), free_port()
+    cert, key = pki.issue("dns", "dns")
+    with socket.socket(type=socket.SOCK_DGRAM) as udp, socket.create_server(("127.0.0.1", port)) as tcp, \
+            socket.create_server(("127.0.0.1", tls)) as secure:
+        udp.bind(("127.0.0.1", port))
+        with activated(keys, [udp, secure, tcp], "dns:tls:dns", "-dot-cert", cert, "-dot-key", key) as process:
+            for ttl in 7, 8:
+                keys.put("/config", {"ttl": ttl, "dns_addr": f"127.0.0.{ttl}:{port}"})
+                expected = [f"a{D}. {ttl} A 10.0.0.1"]
+                until(lambda: dig(port, "a" + D).answer == expected)
+                assert dig(port, "a" + D, "+tcp").answer == dig(tls, "a" + D, f"+tls-ca={pki.ca}").answer == expected
+        assert process.returncode == 0
+
+
+@pytest.mark.parametrize("families, names, message", [
+    ([], "", "no UDP or TCP sockets"), ([socket.AF_UNIX], "", "neither UDP nor TCP"), ([socket.AF_INET], "tls", "needs -dot-cert")])
+def test_wrong_sockets_of_systemd_stop_the_start(store, families, names, message):
+    with contextlib.ExitStack() as stack:
+        sockets = [stack.enter_context(socket.socket(family)) for family in families]
+        with activated(new_keys(store), sockets, names) as process:
+            assert message in process.communicate(timeout=PATIENCE_S)[1] and process.returncode == 1
+
+
+def test_the_metrics_follow_their_variables_and_health_follows_etcd(new_server, start):
+    def page(path):
+        try:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=PATIENCE_S) as answer:
+                return answer.status, answer.read().decode()
+        except urllib.error.HTTPError as e:
+            return e.code, ""
+
+    etcd, port = new_server(), free_port()
+    start(Keys(etcd, True), "-metrics-addr", f"127.0.0.1:{port}", ready="metrics enabled",
+          env={"PROMETHEUS_PATH": "/m", "PROMETHEUS_NAMESPACE": "site", "PROMETHEUS_SUBSYSTEM": "dns2"})
+    assert (page("/health")[0], page("/metrics")[0]) == (503, 404) and "\nsite_dns2_" in page("/m")[1]
+    etcd.start()
+    until(lambda: page("/health")[0] == 200)
 
 
 @pytest.mark.parametrize("v3", [False, pytest.param(True, marks=pytest.mark.slow)])
