@@ -268,6 +268,128 @@ def test_proxies_list_each_other(fresh):
         until(lambda: listed(a) == [(socket.gethostname(), a.target)] and leases())
 
 
+def test_the_list_has_upstreams_records_and_passes_over_others(fresh):
+    def record(address, **more):
+        return json.dumps({"Op": 0, "Addr": address, **more}).encode()
+
+    for name, value in {"p/a": record("a:1", Metadata='{"name":"first"}'), "p/b": record("b:1"), "p/c": record("c:1", Metadata="{"),
+                        "p/d": record(""), "p/e": b"[]", "p/f": b"", "p0": record("beside:1"), "proxies/x": record("other:1")}.items():
+        fresh.api.Put(key=name.encode(), value=value)
+    with Proxy(fresh, args=["--resolver-prefix=p", "--resolver-ttl=300"]) as p:
+        own, = until(lambda: fresh.api.Range(key=b"p/" + p.target.encode()).kvs)
+        stored = json.loads(own.value)
+        assert json.loads(stored.pop("Metadata")) == {"name": socket.gethostname()} and stored == {"Op": 0, "Addr": p.target}
+        assert fresh.api.LeaseTimeToLive(ID=own.lease).grantedTTL == 300
+        assert [(m.name, *m.clientURLs) for m in p.api.MemberList().members] == [
+            (socket.gethostname(), p.target), ("first", "a:1"), ("", "b:1"), ("", "c:1")]
+
+
+def test_a_proxy_that_may_not_register_says_so_and_names_itself(new_server):
+    member = new_server(args=["--bcrypt-cost=4"]).start()
+    for words in "user add root:secret", "auth enable":
+        Ctl(member, our_etcdctl())(*words.split())
+    with Proxy(member, args=["--resolver-prefix=p", "--resolver-ttl=300"]) as p:
+        p.wait_log("cannot register itself")
+        assert [list(m.clientURLs) for m in p.api.MemberList().members] == [[p.target]]
+
+
+def test_renewals_share_a_stream_that_ends_with_the_clients_half(fresh):
+    leases = [fresh.api.LeaseGrant(TTL=ttl).ID for ttl in (300, 400)]
+    with Proxy(fresh, args=["--namespace=app/"]) as p:
+        for api in fresh.api, p.api:
+            with api.keep_alive() as stream:
+                for lease, ttl in *zip(leases, (300, 400)), (1, 0):
+                    stream.send(ID=lease)
+                    answer = stream.recv()
+                    assert (answer.ID, answer.TTL) == (lease, ttl)
+                stream.half_close()
+                with pytest.raises(StopIteration):
+                    stream.recv()
+
+
+def test_watches_with_other_filters_are_not_shared(fresh):
+    with Proxy(fresh) as p, p.api.watch() as puts, p.api.watch() as deletes:
+        puts.create(b"k", filters=["NODELETE"])
+        deletes.create(b"k", filters=["NOPUT"])
+        puts.half_close()  # It goes on listening.
+        first = p.api.Put(key=b"k").header.revision
+        p.api.DeleteRange(key=b"k")
+        p.api.Put(key=b"k")
+        p.api.DeleteRange(key=b"k")
+        assert [[e.kv.mod_revision - first for e in w.events(2)] for w in (puts, deletes)] == [[0, 2], [1, 3]]
+
+
+def test_a_watch_outlasts_a_restart_of_its_only_member(fresh):
+    with Proxy(fresh) as p, p.api.watch() as w:
+        w.create(b"k")
+        fresh.api.Put(key=b"k", value=b"before")
+        assert w.events(1)[0].kv.value == b"before"
+        fresh.restart().api.Put(key=b"k", value=b"after")
+        assert w.events(1)[0].kv.value == b"after"
+
+
+def test_a_watch_that_insists_on_a_leader_gets_the_members_refusal():
+    with Cluster(2) as c, Proxy(c[0].spawn()) as p:
+        p.wait_log("connected to a member")
+        with p.api.watch(metadata=[("hasleader", "true")]) as w, refused(grpc.StatusCode.UNAVAILABLE, "etcdserver: no leader"):
+            w.create(b"k")
+
+
+def test_a_read_is_repeated_at_the_next_member_but_a_write_is_not(fresh, new_server):
+    spare = new_server().start()
+    spare.api.Put(key=b"k", value=b"spare")
+    with Proxy(fresh, spare) as p:
+        p.api.Status()
+        fresh.process.send_signal(signal.SIGSTOP)
+        read, write = p.api.future("Range", key=b"k"), p.api.future("Put", key=b"k", value=b"again")
+        until(lambda: p.metric("calls") == 2)
+        fresh.kill()
+        assert write.code() == grpc.StatusCode.UNAVAILABLE
+        assert read.result().kvs[0].value == p.api.Range(key=b"k").kvs[0].value == b"spare"
+
+
+def test_the_seventeenth_snapshot_is_refused_until_another_ends(fresh):
+    with Proxy(fresh) as p:
+        fresh.api.Put(key=b"k")
+        fresh.process.send_signal(signal.SIGSTOP)
+        waiting = [p.api.snapshot() for _ in range(16)]
+        until(lambda: p.metric("calls") == len(waiting))
+        with refused(grpc.StatusCode.RESOURCE_EXHAUSTED):
+            next(p.api.snapshot())
+        for call in waiting:
+            call.cancel()
+        until(lambda: p.metric("calls") == 0)
+        fresh.process.send_signal(signal.SIGCONT)
+        snapshot = b"".join(m.blob for m in p.api.snapshot())
+        assert hashlib.sha256(snapshot[:-32]).digest() == snapshot[-32:]
+
+
+@pytest.mark.slow
+def test_changed_certificates_are_used_unless_they_name_a_user(new_server, tmp_path):
+    pki = Pki(tmp_path)
+    cert, key = pki.issue("server", "server")
+    own = tmp_path / "own.pem"
+
+    def renew(subject):
+        openssl("req", "-new", "-x509", "-key", key, "-subj", subject, "-CA", pki.ca, "-CAkey", pki.ca_key,
+                "-addext", "basicConstraints=CA:FALSE", "-out", tmp_path / "new.pem")
+        (tmp_path / "new.pem").replace(own)
+
+    renew("/O=proxy")
+    member = new_server(scheme="https", args=[f"--cert-file={cert}", f"--key-file={key}", f"--trusted-ca-file={pki.ca}",
+                                              "--client-cert-auth", "--bcrypt-cost=4"]).start()
+    for words in "user add root:secret", "auth enable":
+        Ctl(member, our_etcdctl(), [f"--cacert={pki.ca}", f"--cert={cert}", f"--key={key}"])(*words.split())
+    with Proxy(member, args=[f"--cacert={pki.ca}", f"--cert={own}", f"--key={key}"]) as p:
+        renew("/CN=root")
+        p.wait_log("the old ones stay")
+        member.restart()
+        with refused(grpc.StatusCode.PERMISSION_DENIED):
+            p.api.Range(key=b"k")
+        renew("/O=renewed")
+        p.wait_log("certificates reloaded")
+
+
 def test_what_many_clients_send_at_once_is_not_too_much_for_one_connection(fresh):
     with Proxy(fresh) as p, contextlib.ExitStack() as stack:
         clients = [stack.enter_context(Api(p.target)) for _ in range(5)]
