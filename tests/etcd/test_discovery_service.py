@@ -8,6 +8,7 @@ from harness.ctl import Ctl, our_etcdctl
 from harness.marks import needs_ours
 from harness.pki import Pki
 from harness.server import Server, peer_binaries, peer_binary
+from harness.v2 import V2 as V2Client
 
 pytestmark = needs_ours
 WAITING = "waiting for more"
@@ -26,6 +27,9 @@ class V2(Server):
         put = urllib.request.Request(f"{self.url}/v2/keys/{token}/_config/size", f"value={size}".encode(), method="PUT")
         urllib.request.urlopen(put, timeout=20).close()
 
+    def enrol(self, token, name, value):
+        V2Client(self).set(f"/{token}/{name}", value)
+
 
 class V3(Server):
     def tell(self, member, token):
@@ -34,6 +38,9 @@ class V3(Server):
 
     def set_size(self, token, size):
         self.api.Put(key=f"/_etcd/registry/{token}/_config/size".encode(), value=str(size).encode())
+
+    def enrol(self, token, name, value):
+        self.api.Put(key=f"/_etcd/registry/{token}/members/{name}".encode(), value=value.encode())
 
 
 @pytest.fixture(scope="module", params=["v3", *(f"v2-{name}" for name in V2_SERVERS)])
@@ -87,6 +94,46 @@ def test_the_size_must_be_said(service):
     assert "size key not found" in refusal(service, "unknown")
     service.set_size("bad", "three")
     assert "size key is bad" in refusal(service, "bad")
+
+
+def test_a_waiting_member_counts_those_that_came_first(service):
+    """The others only register, and the one that comes too late has the lower id."""
+    with meeting(service, "first", 2, [None] * 3) as c:
+        c[0].spawn().wait_log(WAITING)
+        for name, m in ("f", c[1]), ("1", c[2]):
+            service.enrol("first", name, f"{m.name}={m.peer_url}")
+        c[0].wait_log("found all needed peers")
+        assert f"n0={c[0].peer_url},n1={c[1].peer_url}" in c[0].log and c[2].peer_url not in c[0].log
+
+
+def test_a_waiting_member_stops_without_data(service):
+    with meeting(service, "stopped", 2, [None]) as c:
+        c[0].spawn().wait_log(WAITING)
+        assert c[0].stop() == 0 and not c[0].data_dir.exists()
+
+
+@pytest.mark.parametrize("flag, words", [
+    ("--discovery-user=root", "give both"), ("--discovery-password=secret", "give both"),
+    ("--discovery-insecure-transport=false", "write https://")])
+def test_contradicting_flags_are_refused(shared, flag, words):
+    with Member(args=[flag]) as m:
+        V2.tell(shared, m, "contradicting")
+        assert m.spawn().wait_exit() != 0 and words in m.log and "secret" not in m.log
+
+
+def test_a_v2_service_with_users():
+    with V2(None) as service, Member(args=QUICK) as m:
+        service.args.append("--bcrypt-cost=4")
+        service.start().set_size("t", 1)
+        root = V2Client(service, "root:se:cret")
+        for request in ("PUT", "/auth/users/root", {"user": "root", "password": "se:cret"}), ("PUT", "/auth/enable"), ("DELETE", "/auth/roles/guest"):
+            assert root.ask(*request).status < 300
+        service.tell(m, "t")
+        m.args = [*m.args, "--discovery-user=root:wrong"]
+        assert m.spawn().wait_exit() != 0 and "size key" not in m.log and not m.data_dir.exists()
+        m.args += ["--discovery-user=root:se:cret"]
+        assert "se:cret" not in m.start().log
+        assert [(n["key"], n["value"]) for n in root.get("/t")["nodes"]] == [(f"/t/{m.api.Status().header.member_id:x}", f"default={m.peer_url}")]
 
 
 @pytest.mark.slow

@@ -84,6 +84,29 @@ def test_a_failed_first_start_alone_leaves_nothing(taken):
         assert s.start().api.MemberList().members[0].peerURLs == [f"http://127.0.0.1:{s.peer_port}"]
 
 
+def test_contradicting_tls_flags_are_refused():
+    with Server() as s:
+        make_mistakes(s, [("--client-cert-auth", "needs --trusted-ca-file"), ("--cert-file=c.pem", "--cert-file and --key-file"),
+                          ("--peer-key-file=k.pem", "--peer-cert-file and --peer-key-file"),
+                          ("--tls-min-version=TLS1.3 --tls-max-version=TLS1.2", "is above"),
+                          ("--tls-min-version=TLS1.3 --cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "cannot be chosen"),
+                          ("--client-cert-auth false", "'false' is not a valid flag")], None)
+
+
+def test_a_log_that_is_older_than_the_store_is_refused(fresh):
+    log, older, newer = fresh.data_dir / "member/wal", fresh.dir / "older", fresh.dir / "newer"
+    fresh.stop()
+    subprocess.run(["cp", "-a", "--sparse=always", log, older], check=True)
+    fresh.start().api.Put(key=b"k", value=b"v")
+    fresh.stop()
+    log.rename(newer)
+    older.rename(log)
+    assert "restore both from the same place" in refusal(fresh)
+    log.rename(older)
+    newer.rename(log)
+    assert fresh.start().api.Range(key=b"k").kvs[0].value == b"v"
+
+
 def test_a_failed_founding_leaves_nothing(taken):
     with Cluster(2) as c:
         no_scheme = ("--initial-cluster=n0={m.peer_url},n1=127.0.0.1:1", "expected http://")

@@ -77,6 +77,20 @@ def test_bad_input_gets_upstreams_errors(both):
         assert (ours.status, ours.text) == (theirs.status, theirs.text), args
 
 
+@needs_peer
+def test_the_statistics_have_upstreams_fields(both):
+    def shape(value):
+        return {name: shape(v) for name, v in value.items()} if isinstance(value, dict) else type(value)
+
+    for path in "/stats/self", "/stats/leader", "/stats/store":
+        ours, theirs = (v2.ask("GET", path).json for v2 in both)
+        assert shape(ours) == shape(theirs), path
+    for v2 in both:
+        own, name = v2.ask("GET", "/stats/self").json, f"{v2.server.api.Status().header.member_id:x}"
+        assert (own["name"], own["id"], own["state"], own["leaderInfo"]["leader"]) == ("default", name, "StateLeader", name)
+        assert v2.ask("GET", "/stats/leader").json == {"leader": name, "followers": {}}
+
+
 def kv(read=None, write=None):
     return {"kv": {"read": read, "write": write}}
 
