@@ -101,3 +101,23 @@ def test_a_lock_without_a_ttl_gets_the_default(ours):
 def test_keep_alive_ends_at_once_if_it_cannot_print(ours, shared):
     shared.api.LeaseGrant(ID=0xdef, TTL=1000)
     assert ours.run("lease", "keep-alive", "def", "-w", "table").returncode == 4
+
+
+@pytest.mark.slow
+def test_a_check_spares_existing_keys_and_cleans_up_as_it_is_told(fresh):
+    ours = Ctl(fresh, our_etcdctl(), PATIENCE)
+    kept = fresh.api.Put(key=b"used/k").header.revision
+    for check in "perf", "datascale":
+        done = ours.run("check", check, "--prefix=used/")
+        assert done.returncode == 3 and 'prefix "used/" has keys' in done.stderr
+    said = ours.run("check", "perf", "--prefix=use/", "--duration=1s", "--auto-compact", "--auto-defrag").stdout  # It may be too slow.
+    left = fresh.api.Range(key=b"\0", range_end=b"\0")
+    assert [(kv.key, kv.mod_revision) for kv in left.kvs] == [(b"used/k", kept)]
+    assert f"Compacted with revision {left.header.revision}\n" in said and "Defragmented" in said
+    assert "compacted" in ours.run("get", "used/k", f"--rev={kept}").stderr
+
+
+@pytest.mark.parametrize("command, words", [("false", "exit status 1"), ("/no/such/program", "exec: ")])
+def test_a_watch_ends_when_its_command_fails(api, ours, key, command, words):
+    done = ours.run("watch", key.decode(), f"--rev={api.Put(key=key).header.revision}", "--", command)
+    assert done.returncode == 1 and f'command "{command}" error ({words}' in done.stderr

@@ -31,6 +31,12 @@ def test_all_help_fits_a_terminal():
     assert [line for page in pages for line in page.expandtabs().splitlines() if len(line) > 80] == []
 
 
+@pytest.mark.parametrize("api", "23")
+@pytest.mark.parametrize("words", ["", "member", "member add"])
+def test_the_command_help_equals_the_flag(api, words):
+    assert output("etcdctl", "help", *words.split(), api=api) == output("etcdctl", *words.split(), "--help", api=api)
+
+
 # How each shell is asked what it offers for LINE, once it has read SCRIPT. Only bash is on every machine.
 SHELLS = {
     "bash": ["bash", "-c", '. "$SCRIPT"; COMP_WORDS=($LINE); COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _$COMP_WORDS; '

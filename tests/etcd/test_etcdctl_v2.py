@@ -1,4 +1,5 @@
 """etcdctl for the v2 API beside Debian's: the same commands, the same output, the same exit code."""
+import http.server
 import os
 import pty
 import re
@@ -6,6 +7,7 @@ import shlex
 import signal
 import socket
 import subprocess
+import threading
 
 import pytest
 
@@ -190,6 +192,16 @@ def test_mistakes_and_debug(twins):
     """)
 
 
+def test_directories_as_json(twins):
+    assert_same(twins, """
+        0 set /j/dir/k 1
+        0 -o json ls --sort -r /j
+        1 -o json get /j/dir
+        1 -o extended get /j
+        0 rm -r /j
+    """)
+
+
 def test_members(twins):
     assert_same(twins, """
         0 member list
@@ -317,6 +329,26 @@ def test_nobody_answers():
         for line, code in ("--timeout 50ms ls", 4), ("--total-timeout 50ms ls", 2):
             mine, theirs = (c(line) for c in both(f"http://127.0.0.1:{silent.getsockname()[1]}"))
             assert mine == theirs and mine[0] == code
+
+
+@pytest.mark.parametrize("status, body, line, code", [
+    (200, '{"members":[{"id":"1","name":"","peerURLs":[],"clientURLs":[]}]}', "ls", 4), (500, "", "--no-sync ls", 4),
+    (500, "", "--no-sync member list", 1), (500, "", "--no-sync member remove 1", 1), (500, "", "--no-sync auth disable", 1),
+    (500, "", "--no-sync user get ann", 1), (200, '{"user":"ann","roles":["a","b"]}', "--no-sync user get ann", 0)])
+def test_responses_of_unready_and_old_servers(status, body, line, code):
+    """Up to etcd 2.2, a user's roles were only names."""
+    class Fixed(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.wfile.write(f"HTTP/1.0 {status} X\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        do_DELETE = do_GET
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Fixed) as stub:
+        threading.Thread(target=stub.serve_forever, args=[0.01]).start()
+        try:
+            mine, theirs = (c(line) for c in both(f"http://127.0.0.1:{stub.server_port}"))
+        finally:
+            stub.shutdown()
+    assert mine == theirs and mine[0] == code
 
 
 def test_a_write_that_may_have_been_done_is_not_sent_again(server):
