@@ -29,12 +29,14 @@ void session_close(struct session *s);
 enum session_event {
     SESSION_MESSAGE,     /* something is there to receive on stream */
     SESSION_INTERRUPTED, /* a signal; once */
-    SESSION_CHILD,       /* a child has ended */
+    SESSION_CHILD,       /* a child has ended, stopped or continued */
     SESSION_RECONNECTED, /* stream is lost: open it again */
     SESSION_EXPIRED,     /* the lease is gone, or was not renewed in time */
 };
 /* Keeps the lease alive until something happens. stream: whose messages are waited for, or NULL. */
 enum session_event session_wait(struct session *s, struct client_stream *stream);
+/* Waits only for a signal, as after SESSION_EXPIRED. Gives SESSION_INTERRUPTED or SESSION_CHILD. */
+enum session_event session_wait_signal(struct session *s);
 
 /* A call whose failure is told by the caller. 0 or negative with the words in e. */
 int session_call(struct session *s, const char *path, const ProtobufCMessage *request,
