@@ -157,7 +157,7 @@ static int run_lock(struct ctl *ctl, const struct ctl_flags *flags, int argc, ch
     if (!c)
         return code;
     int r = session_open(&session, c, f->ttl > 0 ? f->ttl : SESSION_TTL_S, &e);
-    if (r == 0)
+    if (r >= 0)
         r = place_win(&place, &session, argv[0], "", &held, &e);
     if (r < 0) {
         code = ctl_error(CTL_ERROR, "%s", e.msg);
