@@ -128,12 +128,12 @@ static int read_sink_mode(struct reader *r, const struct json *v)
 
 static int read_sink_owner(struct reader *r, const struct json *v)
 {
-    return conf_store(r->c, CONF_NUMBER, &r->sink->uid, v, r->e);
+    return conf_store(r->c, CONF_ID, &r->sink->uid, v, r->e);
 }
 
 static int read_sink_group(struct reader *r, const struct json *v)
 {
-    return conf_store(r->c, CONF_NUMBER, &r->sink->gid, v, r->e);
+    return conf_store(r->c, CONF_ID, &r->sink->gid, v, r->e);
 }
 
 static int read_reauth(struct reader *r, const struct json *v)

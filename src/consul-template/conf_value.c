@@ -128,6 +128,17 @@ static int store_command(struct conf *c, const struct json *v, const char **ret,
     return *ret ? 0 : err_set(e, ERR_LIMIT, "too much");
 }
 
+static bool store_number(const struct json *v, const char *text, int64_t *ret)
+{
+    return json_to_i64(v, ret) == 0 || go_parse_int(text, 10, ret, NULL) == 0;
+}
+
+/* A number that is too large for an ID would wrap around to another, such as root's. */
+static bool store_id(const struct json *v, const char *text, int64_t *ret)
+{
+    return store_number(v, text, ret) && *ret >= -1 && *ret < UINT32_MAX;
+}
+
 /* 0600 was a number of its own before it came here. */
 static bool store_mode(const struct json *v, const char *text, int64_t *ret)
 {
@@ -196,9 +207,9 @@ int conf_store(struct conf *c, enum conf_type type, void *at, const struct json 
             *(int *)at = yes;
         return yes || strcmp(text, "false") == 0 ? 0 : conf_wrong(v, "true or false", e);
     case CONF_NUMBER:
-        return json_to_i64(v, at) == 0 || go_parse_int(text, 10, at, NULL) == 0
-                   ? 0
-                   : conf_wrong(v, "a number", e);
+        return store_number(v, text, at) ? 0 : conf_wrong(v, "a number", e);
+    case CONF_ID:
+        return store_id(v, text, at) ? 0 : conf_wrong(v, "a number from 0 to 4294967294", e);
     case CONF_MODE:
         return store_mode(v, text, at) ? 0 : conf_wrong(v, "a mode, as 0600", e);
     case CONF_DURATION:

@@ -27,6 +27,7 @@ enum conf_type {
     CONF_TRUTH,    /* bool */
     CONF_CHOICE,   /* the same as an int */
     CONF_NUMBER,   /* int64_t */
+    CONF_ID,       /* int64_t: the number of a user or group, or -1 for none */
     CONF_MODE,     /* int64_t */
     CONF_DURATION, /* uint64_t nanoseconds; to an agent a bare number is seconds */
     CONF_WAIT,     /* struct wait */

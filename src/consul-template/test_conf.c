@@ -45,13 +45,13 @@ static void a_template_says_what_is_made_of_what(void **state)
     struct conf c;
     struct err e;
 
-    assert_int_equal(
-        take(&c, &set,
-             "template {\n source = \"a\"\n destination = \"b\"\n perms = 0640\n"
-             " command_timeout = \"5s\"\n command = [\"one line\"]\n}\n"
-             "template {\n contents = \"x\"\n destination = \"c\"\n perms = \"0600\"\n}",
-             &e),
-        0);
+    assert_int_equal(take(&c, &set,
+                          "template {\n source = \"a\"\n destination = \"b\"\n perms = 0640\n"
+                          " command_timeout = \"5s\"\n command = [\"one line\"]\n}\n"
+                          "template {\n contents = \"x\"\n destination = \"c\"\n perms = \"0600\"\n"
+                          " uid = 4294967294\n gid = -1\n}",
+                          &e),
+                     0);
     assert_int_equal(c.nitems, 2);
     assert_string_equal(c.items[0].source, "a");
     assert_string_equal(c.items[0].command, "one line");
@@ -59,6 +59,7 @@ static void a_template_says_what_is_made_of_what(void **state)
     assert_int_equal(c.items[0].timeout_ns, 5 * NS_PER_S);
     assert_true(slice_eq_str(c.items[1].contents, "x"));
     assert_int_equal(c.items[1].mode, 0600);
+    assert_true(c.items[1].uid == 4294967294 && c.items[1].gid == -1);
     assert_true(c.items[1].make_dirs);
     conf_free(&c, &set);
 }
@@ -73,6 +74,9 @@ static void what_is_wrong_is_told_with_its_line(void **state)
         {"template {\n source = 1\n}", "line 2: source: expected a text"},
         {"template {\n backup = 1\n}", "line 2: backup: expected true or false"},
         {"template {\n perms = 99999\n}", "line 2: perms: expected a mode, as 0600"},
+        {"template {\n uid = 4294967296\n}", "line 2: uid: expected a number from 0 to 4294967294"},
+        {"template {\n uid = -4294967296\n}", "line 2: uid: expected a number from"},
+        {"template {\n gid = \"4294967295\"\n}", "line 2: gid: expected a number from"},
         {"template {\n command_timeout = \"1\"\n}", "line 2: command_timeout: expected a duration"},
         {"template {\n user = \"no such\"\n source = \"a\"\n destination = \"b\"\n}",
          "there is no user 'no such'"},

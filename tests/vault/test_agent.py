@@ -236,6 +236,8 @@ def test_a_failing_template_does_not_print_the_secrets_of_the_others(agent, serv
     ("", "auto_auth with a method is missing"), ('\nlistener "tcp" {}', "line 2: listener: tls_cert_file"), ("vault { adress = 1 }", "no setting 'vault.adress'"),
     ('auto_auth { method "other" {} }', "expected the type approle"), ('auto_auth { method "jwt" {} }', "config.path is missing"),
     ('auto_auth { method "cert" {} }', "needs a sink or a template"), ('auto_auth { sink "file" { dh_type = "curve25519" } }', "not encrypted here"),
+    ('auto_auth { sink "file" { config { owner = 4294967296 } } }', "owner: expected a number from 0 to 4294967294"),
+    ('auto_auth { sink "file" { config { group = 4294967296 } } }', "group: expected a number from 0 to 4294967294"),
     ('"auto_auth.sink.wrap_ttl" = 1', "there is no setting"), ('env_template "A-B" { contents = "x" }', "letters, digits and _")])
 def test_what_cannot_be_is_refused(agent, text, words):
     assert words in agent.run(*agent.config(text), status=1).stderr
