@@ -167,10 +167,23 @@ static void submit(struct lookup *q)
     }
 }
 
+/* The C library would cut such a number to 16 bits, which gives another port. */
+static bool is_port_out_of_range(const char *port)
+{
+    char *end;
+    const long long number = strtoll(port, &end, 10);
+
+    return !*end && (number < 0 || number > UINT16_MAX);
+}
+
 int lookup(const char *host, const char *port, int type, uint64_t deadline_ns,
            struct addrinfo **ret)
 {
     const struct timespec t = {(time_t)(deadline_ns / NS_PER_S), (long)(deadline_ns % NS_PER_S)};
+
+    *ret = NULL;
+    if (is_port_out_of_range(port))
+        return -ERANGE;
     int r = resolve_numeric(host, port, type, ret);
 
     if (r == 0 || !host)
@@ -202,6 +215,8 @@ const char *lookup_error(int code)
 {
     if (code == -EHOSTUNREACH)
         return gai_strerror(EAI_NONAME);
+    if (code == -ERANGE)
+        return "invalid port";
     return code == -EREMOTEIO ? gai_strerror(EAI_AGAIN) : strerror(-code);
 }
 

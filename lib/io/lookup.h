@@ -18,7 +18,8 @@
 
 /* Blocks until the monotonic deadline at most. A NULL host is this machine, and type is SOCK_STREAM
  * or SOCK_DGRAM. Returns 0 and a list that the caller frees, or NULL and a negated errno, such as
- * -EHOSTUNREACH if there is no such name, -EREMOTEIO if the name servers fail, or -ETIMEDOUT. */
+ * -EHOSTUNREACH if there is no such name, -EREMOTEIO if the name servers fail, -ERANGE if the
+ * port is a number outside 0 to 65535, or -ETIMEDOUT. */
 int lookup(const char *host, const char *port, int type, uint64_t deadline_ns,
            struct addrinfo **ret);
 /* Looks a host up in the caller's thread, for as long as resolv.conf allows. Returns as lookup()

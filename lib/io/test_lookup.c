@@ -62,6 +62,24 @@ static void addresses_are_their_own_names(void **state)
                      -EHOSTUNREACH);
 }
 
+static void a_port_out_of_range_stands_for_no_other(void **state)
+{
+    static const char *const hosts[] = {"127.0.0.1", "known", NULL};
+    static const char *const ports[] = {"65536", "65616", "4294967376", "-4294967216"};
+    struct addrinfo *found;
+
+    for (size_t i = 0; i < ARRAY_LEN(hosts); i++) {
+        assert_int_equal(lookup(hosts[i], "65535", SOCK_STREAM, in(PATIENCE_NS), &found), 0);
+        freeaddrinfo(found);
+        for (size_t j = 0; j < ARRAY_LEN(ports); j++) {
+            const int r = lookup(hosts[i], ports[j], SOCK_STREAM, in(PATIENCE_NS), &found);
+            assert_int_equal(r, -ERANGE);
+            assert_null(found);
+            assert_string_equal(lookup_error(r), "invalid port");
+        }
+    }
+}
+
 /* The result of lookup, or 1 for a wrong list. It asserts nothing, since other threads call it. */
 static int ask(const char *host, uint64_t ns)
 {
@@ -175,6 +193,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(addresses_are_their_own_names),
+        cmocka_unit_test(a_port_out_of_range_stands_for_no_other),
         cmocka_unit_test(names_are_found_or_not),
         cmocka_unit_test(silent_names_hold_a_bounded_number_of_threads),
         cmocka_unit_test(a_loop_waits_for_neither_silent_nor_cancelled_lookups),
