@@ -19,7 +19,7 @@ struct test_entry {
     unsigned major, minor;
     const char *xattr, *value; /* or NULL */
     size_t value_n;            /* bytes; 0: value is a text */
-    unsigned uid, gid;
+    int64_t uid, gid;
 };
 
 /* An archive, compressed by ARCHIVE_FILTER_..., appended to out. */

@@ -320,6 +320,24 @@ static void names_that_climb_stay_inside(void **state)
     expect_text("etc/x", "absolute");
 }
 
+static void an_owner_that_is_too_large_does_not_stand_for_root(void **state)
+{
+    static const struct test_entry bad[][3] = {
+        {{"su", .text = "x", .mode = 04755, .uid = 1LL << 32}},
+        {{"folder", AE_IFDIR, .gid = 1LL << 32}},
+        {{"link", AE_IFLNK, "last", .uid = 1LL << 32}},
+        {{"hard", -1, "last", .mode = 02755, .gid = 1LL << 32}},
+    };
+
+    need_root();
+    good(take((const struct test_entry[]){{"last", .uid = UINT32_MAX - 1}, {0}}, UNPACK_PLAIN));
+    for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
+        assert_int_equal(take(bad[i], UNPACK_PLAIN), -EBADMSG);
+        assert_false(is_there(bad[i]->name));
+    }
+    assert_int_equal(look("last").st_uid, UINT32_MAX - 1);
+}
+
 static void devices_are_the_harmless_ones(void **state)
 {
     need_root();
@@ -502,6 +520,7 @@ int main(void)
         T(links_end_inside),
         T(a_folder_that_becomes_a_link_leads_inside),
         T(names_that_climb_stay_inside),
+        T(an_owner_that_is_too_large_does_not_stand_for_root),
         T(devices_are_the_harmless_ones),
         T(attributes_that_steer_the_host_are_left_out),
         T(whiteouts_become_overlays_own),

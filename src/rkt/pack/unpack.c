@@ -172,6 +172,13 @@ static int take_hardlink(struct unpacking *u, struct archive_entry *entry, const
     return r ?: link_to(u, from, name, path);
 }
 
+/* A larger number would wrap around to another ID, such as root's. Some systems write the highest
+ * IDs as negative numbers, as -2 for nobody. */
+static bool fits_id(int64_t id)
+{
+    return id >= INT32_MIN && id <= UINT32_MAX;
+}
+
 static int take_entry(struct unpacking *u, struct archive_entry *entry, const char *path,
                       struct err *e)
 {
@@ -185,6 +192,9 @@ static int take_entry(struct unpacking *u, struct archive_entry *entry, const ch
     int r = take_whiteout(u, path, e);
     if (r != 0)
         return r < 0 ? r : 0;
+    if (u->how->keep_owner &&
+        !(fits_id(libarchive()->entry_uid(entry)) && fits_id(libarchive()->entry_gid(entry))))
+        return err_say(e, -EBADMSG, "its owner or group does not fit in 32 bits");
     map_remove(&u->devices, slice_str(path));
     if (target)
         return take_hardlink(u, entry, path, e);

@@ -8,6 +8,7 @@
  *   - devices other than the harmless seven (null, zero, full, random, urandom, tty, ptmx): left
  * out
  *   - extended attributes other than user.*, security.capability and a layer's ACLs: left out
+ *   - an owner or group that does not fit in 32 bits: refused if owners are kept
  *   - whiteouts of what lies outside, or of no name: refused
  * A later entry replaces an earlier one of its name, but a folder over a folder keeps its content.
  *
