@@ -10,7 +10,7 @@ import grpc
 import pytest
 from grpc import StatusCode
 
-from harness.cri import CONTAINER, CREATED, EXITED, NODE, NOT_READY, POD, READY, RUNNING, TARGET, Cri, pairs
+from harness.cri import CONTAINER, CREATED, EXITED, FILES, NODE, NOT_READY, POD, READY, RUNNING, TARGET, Cri, pairs
 from harness.pods import WAITS
 from harness.reach import need_others_reach
 from harness.wait import until
@@ -157,6 +157,16 @@ def test_command_environment_and_user(cri):
                              (dict(run_as_user=dict(value=33), run_as_group=dict(value=5), supplemental_groups=[9]), "33 5 4 9 /var/www"),
                              (dict(run_as_user=dict(value=33), supplemental_groups=[9], supplemental_groups_policy=1), "33 44 9 /var/www")]:
         assert cri.run(sandbox, who, security=security) == prints, security
+
+
+def test_a_number_that_is_no_id_is_not_taken_for_a_name(cri, monkeypatch):
+    """kubelet's runAsNonRoot accepts any number but 0, and the image could give that name to root."""
+    numbers = [1 << 32, (1 << 32) - 1, -1]
+    monkeypatch.setitem(FILES, "etc/passwd", "".join(f"{number}:x:0:0::/:/bin/sh\n" for number in numbers).encode())
+    sandbox, image = cri.sandbox(), cri.add_image()
+    for number in numbers:
+        with refused(StatusCode.INVALID_ARGUMENT, f"no user with the number {number}"):
+            cri.create(sandbox, "true", image=image, security=dict(run_as_user=dict(value=number)))
 
 
 def test_capabilities_and_filters(rkt, cri):

@@ -125,7 +125,8 @@ def test_a_tag_that_moves_leaves_the_old_image(cri, registry):
 
 
 def test_the_user_is_a_number_or_a_name(cri, registry):
-    for user, want in {"1002": 1002, "1003:1004": 1003, "0": 0, "www-data": "www-data", "www-data:1004": "www-data"}.items():
+    for user, want in {"1002": 1002, "1003:1004": 1003, "0": 0, "www-data": "www-data", "www-data:1004": "www-data",
+                       "4294967296": "4294967296"}.items():
         image = status(cri, pull(cri, put(registry, "app", "1", Layered({"f": b""}, User=user))))
         assert (image.uid.value if image.HasField("uid") else image.username) == want
 

@@ -203,6 +203,10 @@ static int check_security(const struct container_spec *s)
         return err_say(s->e, ERR_CONFIG, "a privileged container needs a privileged sandbox");
     if (c->run_as_group && !c->run_as_user && !*c->run_as_username)
         return err_say(s->e, ERR_CONFIG, "run_as_group is given without a user");
+    /* Such a number would be looked up as a name, which the image could give to root. */
+    if (c->run_as_user && (c->run_as_user->value < 0 || c->run_as_user->value >= UINT32_MAX))
+        return err_say(s->e, ERR_CONFIG, "there can be no user with the number %" PRId64,
+                       c->run_as_user->value);
     /* SELinux options only cause a warning. Charts set them for the nodes that need them, and
      * containerd ignores them by default. */
     if (c->selinux_options.len)

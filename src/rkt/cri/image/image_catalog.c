@@ -56,7 +56,9 @@ static void set_user(struct catalog *c, Cri__Image *image, const char *user)
 
     errno = 0;
     uid.value = strtoll(user, &end, 10);
-    if (*end || errno)
+    /* A number that is no ID is looked up as a name, so it must not pass for a user other than
+     * root. */
+    if (*end || errno || uid.value < 0 || uid.value >= UINT32_MAX)
         image->username = copy(c, user);
     else
         image->uid = arena_dup(c->arena, &uid, sizeof(uid));
