@@ -92,7 +92,8 @@ static void make_status_command(struct pod *p, char *const *command, size_t verb
 
 static int make_uuid_file(struct pod *p, struct err *e)
 {
-    cleanup_free char *directory = xasprintf("%s/announce-XXXXXX", getenv("TMPDIR") ?: "/tmp");
+    const char *temp = getenv("TMPDIR");
+    cleanup_free char *directory = xasprintf("%s/announce-XXXXXX", temp && *temp ? temp : "/tmp");
 
     if (!mkdtemp(directory))
         return err_set(e, -errno, "make the directory %s", directory);

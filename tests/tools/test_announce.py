@@ -167,6 +167,14 @@ def test_a_command_that_does_not_exist_announces_nothing(server, announce):
     assert "no-such-program" in announce.log() and not keys(server)
 
 
+def test_an_empty_tmpdir_means_tmp(server, tmp_path):
+    (tmp_path / "rkt").write_text('#!/bin/sh\necho "$@"\n')
+    (tmp_path / "rkt").chmod(0o755)
+    done = subprocess.run([program("announce"), f"--endpoints={server.target}", "--name=a.b", "--check=none", tmp_path / "rkt", "run"],
+                          env={**os.environ, "TMPDIR": ""}, capture_output=True, text=True, timeout=PATIENCE_S)
+    assert done.stdout.startswith("run --uuid-file-save=/tmp/announce-"), done.stderr
+
+
 @pytest.mark.slow
 def test_keys_outlast_a_stall_of_etcd_that_is_longer_than_their_ttl(server, announce):
     """The TTLs spread the renewals over time, and the stall lasts until the delay between retries is at its longest."""
