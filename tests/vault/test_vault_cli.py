@@ -772,6 +772,14 @@ def test_completion_is_installed_once(cli, tmp_path):
     assert rc.read_text() == "alias x=y\n"
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounts need root")
+def test_completion_is_not_installed_in_an_empty_home():
+    """The root is read-only, so that a failure leaves no /.bashrc behind."""
+    done = subprocess.run(["unshare", "--mount", "sh", "-c", 'mount -n -o remount,bind,ro / && exec "$@"', "sh", VAULT, "-autocomplete-install"],
+                          env={**os.environ, "HOME": ""}, capture_output=True, text=True)
+    assert done.returncode == 1 and "HOME is not set" in done.stderr, done.stderr
+
+
 def test_every_command_has_help(cli):
     stub = cli.stub({})
     top = cli.run(stub, "-help")

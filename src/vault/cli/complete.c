@@ -147,7 +147,7 @@ int cli_autocomplete_install(struct cli *c, const char *program, bool install)
     struct slice was = SLICE_EMPTY;
     cleanup_buf struct buf b = {0};
 
-    if (!home)
+    if (!home || !*home)
         return cli_fail(c, 1, "Error executing CLI: HOME is not set: no .bashrc to change");
     if (access(path, F_OK) == 0 && prompt_read(c, path, &was, NULL) < 0)
         return cli_fail(c, 1, "Error executing CLI: %s cannot be read", path);
