@@ -230,6 +230,16 @@ def test_a_profile_runs_where_nothing_can_be_written(site):
     assert done.returncode == 0 and "are not locked" in done.stderr and "is not cached" in done.stderr, done.stderr
 
 
+def test_an_empty_home_has_no_cache(site):
+    """The root is read-only, so that a failure leaves no /.cache behind."""
+    if subprocess.run(["unshare", "-rm", "true"], capture_output=True).returncode:
+        pytest.skip("this machine allows no user namespaces")
+    site.depend(site.sources["git"])
+    script = f'mount -n --bind "$PWD" "$PWD" && cd "$PWD" && mount -n -o remount,bind,ro / && HOME= XDG_CACHE_HOME= {site.check.program} exec p'
+    done = subprocess.run(["unshare", "-rm", "sh", "-c", script], cwd=site.dir, capture_output=True, text=True)
+    assert done.returncode == 0 and "is not cached: HOME is not set" in done.stderr, done.stderr
+
+
 @pytest.mark.parametrize("source", ["git: '{0}/d/.git'", "url: '{0}/d.tar.gz?token=sesame'", "url: '{1}/d.tar.gz', username: ann, password: 'sesame@1'"])
 def test_credentials_are_used_and_never_shown(site, source):
     site.git("update-server-info")

@@ -161,6 +161,11 @@ def test_temporary_files_end_with_a_killed_run(check, ending):
     assert [path.name[:4] for path in (check.directory / "tmp").iterdir()] == ["kept"]
 
 
+def test_an_empty_tmpdir_means_tmp(check):
+    [result] = check.results("describe(Dir.tmpdir) { it { should eq '/tmp' } }", env={"TMPDIR": ""})
+    assert result["status"] == "passed", result
+
+
 def test_timeout_lengthens_no_limit(check):
     assert evaluate(check, "Timeout.timeout(1e6) { command('true').exit_status }", "0") == "passed"
     assert "timed out" in evaluate(check, "Timeout.timeout(99) { command('sleep 9', timeout: 0.05).stdout }", "''")

@@ -153,7 +153,7 @@ module Stead
 
     module DirMethods
       def home() = ENV.fetch('HOME')
-      def tmpdir() = ENV.fetch('TMPDIR', '/tmp')
+      def tmpdir() = ENV['TMPDIR'].to_s.empty? ? '/tmp' : ENV['TMPDIR']
       def entries(path) = %w[. ..] + children(path)
       def foreach(path, &block) = entries(path).each(&block)
       def empty?(path) = children(path).empty?

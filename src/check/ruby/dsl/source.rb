@@ -54,7 +54,8 @@ module Stead
     end
 
     def cache_path(name)
-      base = ENV['XDG_CACHE_HOME'].to_s.empty? ? ENV['HOME'] && "#{ENV['HOME']}/.cache" : ENV['XDG_CACHE_HOME']
+      cache, home = %w[XDG_CACHE_HOME HOME].map { |variable| ENV[variable] unless ENV[variable].to_s.empty? }
+      base = cache || (home && "#{home}/.cache")
       base ? "#{base}/stead/profiles/#{name}" : raise(FileError, 'HOME is not set')
     end
 
