@@ -391,3 +391,8 @@ def test_a_policy_is_formatted_in_a_pipe(sh):
 @pytest.mark.parametrize("variable", ["VAULT_CLIENT_TIMEOUT", "VAULT_MAX_RETRIES"])
 def test_a_malformed_variable_is_named(sh, variable):
     assert variable in sh.error("status", 1, **{variable: "many"})
+
+
+def test_a_delete_below_no_mount_fails(sh):
+    assert "no handler for route" in sh.error("delete none/a", 2)
+    assert "Success!" in sh("delete kv1/none")

@@ -103,7 +103,15 @@ int api_list(struct cli *c, const char *path, struct api_secret **ret)
 
 int api_delete(struct cli *c, const char *path, const struct json *params, struct api_secret **ret)
 {
-    return verb(c, &(struct api_call){"DELETE", path, .query = query_of(c, params)}, ret);
+    struct api_answer a;
+    int r = api_call(c, &(struct api_call){"DELETE", path, .query = query_of(c, params)}, &a);
+
+    *ret = NULL;
+    if (r == API_SHOWN)
+        return r;
+    /* A 404 with errors means a wrong path, so what the caller meant may still be there. */
+    const struct json *errors = json_get(a.json, "errors");
+    return r < 0 && errors && errors->first ? r : take_answer(c, r, &a, ret);
 }
 
 /* A write to where nothing is fails, whatever came with the 404. */
