@@ -396,3 +396,14 @@ def test_a_malformed_variable_is_named(sh, variable):
 def test_a_delete_below_no_mount_fails(sh):
     assert "no handler for route" in sh.error("delete none/a", 2)
     assert "Success!" in sh("delete kv1/none")
+
+
+def test_a_patch_by_rewriting_keeps_to_cas(sh, name):
+    """HashiCorp's command line ignores the flag here."""
+    for value in "12":
+        sh(f"kv put kv/{name} a={value}")
+    without_patch = token_for(sh.server, name, f"kv/data/{name}", "read", "update")
+    for flag in "", "-method=rw":
+        error = sh.error(f"kv patch {flag} -cas=1 kv/{name} a=3", 2, VAULT_TOKEN=without_patch)
+        assert "check-and-set" in error and "Data was written" not in error
+    assert sh(f"kv patch -cas=2 -field=version kv/{name} a=3", VAULT_TOKEN=without_patch) == "3"

@@ -136,6 +136,11 @@ static int patch_by_rewriting(struct cli *c, const char *path, const struct json
 
     if (r)
         return r;
+    if (c->f.cas > 0 && c->f.cas != version)
+        return cli_fail(
+            c, 2,
+            "Error writing data to %s: check-and-set parameter did not match the current version",
+            path);
     json_each (it, change) {
         if (it->kind == JSON_NULL)
             json_remove(data, it->key);
@@ -159,12 +164,13 @@ static int patch_by_merging(struct cli *c, const char *path, struct json *change
 
     /* 405: a server before 1.9. 403: a policy from before there was a patch capability. */
     if (may_rewrite && (a.status == 405 || a.status == 403)) {
-        if (a.status == 403)
+        r = patch_by_rewriting(c, path, change);
+        if (r == 0 && a.status == 403)
             cli_warn(c,
                      "Data was written to %s but we recommend that you add the \"patch\" "
                      "capability to your ACL policy in order to use HTTP PATCH in the future.",
                      path);
-        return patch_by_rewriting(c, path, change);
+        return r;
     }
     if (r < 0)
         return api_fail(c, r, "Error writing data to %s", path);
