@@ -407,3 +407,9 @@ def test_a_patch_by_rewriting_keeps_to_cas(sh, name):
         error = sh.error(f"kv patch {flag} -cas=1 kv/{name} a=3", 2, VAULT_TOKEN=without_patch)
         assert "check-and-set" in error and "Data was written" not in error
     assert sh(f"kv patch -cas=2 -field=version kv/{name} a=3", VAULT_TOKEN=without_patch) == "3"
+
+
+def test_a_raw_read_takes_parameters(sh, name):
+    for value in "12":
+        sh(f"kv put kv/{name} a={value}")
+    assert json.loads(sh(f"read -format=raw kv/data/{name} version=1"))["data"]["data"] == {"a": "1"}

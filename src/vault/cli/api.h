@@ -48,6 +48,9 @@ struct api_secret {
 /* Takes an envelope apart; NULL when json is no object. */
 struct api_secret *secret_of(struct cli *c, struct json *json);
 
+/* Returns the encoded query for an object of strings or arrays of them, or "" for NULL. */
+char *api_query(struct cli *c, const struct json *params);
+
 /* The four verbs. *ret NULL: an answer without body, or 404 without anything to tell. params of
  * api_read, api_delete: an object of strings or arrays of them for the query; NULL: none. */
 int api_read(struct cli *c, const char *path, const struct json *params, struct api_secret **ret);

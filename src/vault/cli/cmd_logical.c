@@ -21,10 +21,10 @@ static int print_secret(struct cli *c, const struct api_secret *s)
     return c->f.field && *c->f.field ? output_field(c, s, c->f.field) : output_secret(c, s);
 }
 
-static int read_raw(struct cli *c, const char *path)
+static int read_raw(struct cli *c, const char *path, const struct json *params)
 {
     struct api_answer a;
-    int r = api_call(c, &(struct api_call){"GET", path}, &a);
+    int r = api_call(c, &(struct api_call){"GET", path, .query = api_query(c, params)}, &a);
 
     if (r < 0)
         return api_fail(c, r, "Error reading %s", path);
@@ -43,7 +43,7 @@ static int cmd_read(struct cli *c, int argc, char **argv)
     if (params_of(c, argc - 1, argv + 1, &params))
         return 1;
     if (c->format == CLI_RAW && !(c->f.field && *c->f.field))
-        return read_raw(c, path);
+        return read_raw(c, path, params);
     int r = api_read(c, path, params, &s);
     if (r < 0)
         return api_fail(c, r, "Error reading %s", path);

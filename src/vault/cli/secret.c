@@ -42,7 +42,7 @@ static void append_param(struct buf *b, struct slice key, const struct json *v)
 }
 
 /* "a=1&a=2&b=3", the keys sorted. */
-static char *query_of(struct cli *c, const struct json *params)
+char *api_query(struct cli *c, const struct json *params)
 {
     cleanup_buf struct buf b = {0};
     struct json *copy = params ? json_clone(&c->a, params) : NULL;
@@ -93,7 +93,7 @@ static int verb(struct cli *c, const struct api_call *call, struct api_secret **
 
 int api_read(struct cli *c, const char *path, const struct json *params, struct api_secret **ret)
 {
-    return verb(c, &(struct api_call){"GET", path, .query = query_of(c, params)}, ret);
+    return verb(c, &(struct api_call){"GET", path, .query = api_query(c, params)}, ret);
 }
 
 int api_list(struct cli *c, const char *path, struct api_secret **ret)
@@ -104,7 +104,7 @@ int api_list(struct cli *c, const char *path, struct api_secret **ret)
 int api_delete(struct cli *c, const char *path, const struct json *params, struct api_secret **ret)
 {
     struct api_answer a;
-    int r = api_call(c, &(struct api_call){"DELETE", path, .query = query_of(c, params)}, &a);
+    int r = api_call(c, &(struct api_call){"DELETE", path, .query = api_query(c, params)}, &a);
 
     *ret = NULL;
     if (r == API_SHOWN)
