@@ -413,3 +413,7 @@ def test_a_raw_read_takes_parameters(sh, name):
     for value in "12":
         sh(f"kv put kv/{name} a={value}")
     assert json.loads(sh(f"read -format=raw kv/data/{name} version=1"))["data"]["data"] == {"a": "1"}
+
+
+def test_capabilities_of_an_accessor_need_the_accessor(sh):
+    assert "Not enough arguments with -accessor (expected 2, got 1)" in sh.error("token capabilities -accessor kv1/a", 1)

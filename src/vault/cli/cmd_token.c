@@ -190,6 +190,8 @@ static int cmd_capabilities(struct cli *c, int argc, char **argv)
     struct json *body = json_obj(&c->a), *paths = json_arr(&c->a), *answer;
     const char *path = argv[argc - 1];
 
+    if (c->f.accessor && argc < 2)
+        return cli_fail(c, 1, "Not enough arguments with -accessor (expected 2, got %d)", argc);
     json_add(paths, json_cstr(&c->a, path));
     json_set_cstr(body, "paths", paths);
     if (argc == 2)
