@@ -417,3 +417,8 @@ def test_a_raw_read_takes_parameters(sh, name):
 
 def test_capabilities_of_an_accessor_need_the_accessor(sh):
     assert "Not enough arguments with -accessor (expected 2, got 1)" in sh.error("token capabilities -accessor kv1/a", 1)
+
+
+def test_a_password_may_end_with_a_space(sh, root, name):
+    root.must(root.write(f"auth/userpass/users/{name}", password="pw "))
+    assert is_valid(root, sh(f"login -token-only -method=userpass username={name} 'password=pw '"))

@@ -56,9 +56,9 @@ static int cannot_ask(struct cli *c, const char *what, const char *why)
                 0));
 }
 
-static char *trimmed(struct cli *c, struct slice s)
+static char *trimmed(struct cli *c, struct slice s, const char *ends)
 {
-    while (s.n && strchr(" \t\r\n", s.p[s.n - 1]))
+    while (s.n && strchr(ends, s.p[s.n - 1]))
         s.n--;
     return cli_str(c, s);
 }
@@ -74,7 +74,8 @@ static int complete(struct cli *c, const struct method *m, struct json *config)
     if (!m->secret)
         return 0;
     if (given.n) {
-        value = trimmed(c, given);
+        /* A user's password may end with a space. */
+        value = trimmed(c, given, m->user ? "\r\n" : " \t\r\n");
     } else if (env && *env) {
         value = cli_fmt(c, "%s", env);
     } else if (c->f.non_interactive) {
