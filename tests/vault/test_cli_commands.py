@@ -422,3 +422,10 @@ def test_capabilities_of_an_accessor_need_the_accessor(sh):
 def test_a_password_may_end_with_a_space(sh, root, name):
     root.must(root.write(f"auth/userpass/users/{name}", password="pw "))
     assert is_valid(root, sh(f"login -token-only -method=userpass username={name} 'password=pw '"))
+
+
+@pytest.mark.parametrize("flag", ["", "-wrap-ttl=1m"])
+def test_a_login_by_token_shows_its_metadata_and_is_never_wrapped(sh, flag):
+    token = sh.server.token("default", meta={"team": "a"})["client_token"]
+    assert pairs(sh(f"login {flag} {token}"))["token_meta_team"] == "a"
+    assert (sh.home / ".vault-token").read_text() == token

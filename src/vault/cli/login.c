@@ -105,6 +105,7 @@ static struct api_secret *as_login(struct cli *c, const struct json *data)
     json_set_cstr(auth, "accessor", null_to(c, json_get(data, "accessor"), json_cstr(a, "")));
     json_set_cstr(auth, "policies", null_to(c, json_get(data, "policies"), json_null(a)));
     json_set_cstr(auth, "token_policies", null_to(c, json_get(data, "policies"), json_null(a)));
+    json_set_cstr(auth, "metadata", null_to(c, json_get(data, "meta"), json_null(a)));
     json_set_cstr(auth, "lease_duration", null_to(c, json_get(data, "ttl"), json_i64(a, 0)));
     json_set_cstr(auth, "renewable", null_to(c, json_get(data, "renewable"), json_bool(a, false)));
     json_set_cstr(root, "auth", auth);
@@ -113,14 +114,15 @@ static struct api_secret *as_login(struct cli *c, const struct json *data)
 
 static int by_token(struct cli *c, const struct json *config, struct api_secret **ret)
 {
+    const bool shown = c->f.output_curl_string || c->f.output_policy;
     struct api_answer a;
 
     c->token = cli_str(c, json_get_str(config, "token"));
-    int r = api_call(c, &(struct api_call){"GET", "auth/token/lookup-self"}, &a);
+    /* The lookup is never wrapped, because a wrapped one holds no token to store. */
+    int r = api_call(c, &(struct api_call){"GET", "auth/token/lookup-self", .aside = !shown}, &a);
     if (r < 0)
         return api_fail(c, r, "Error authenticating: error looking up token");
-    struct api_secret *s = secret_of(c, a.json);
-    *ret = s && s->wrap_info ? s : as_login(c, json_get(a.json, "data"));
+    *ret = as_login(c, json_get(a.json, "data"));
     return 0;
 }
 
