@@ -429,3 +429,7 @@ def test_a_login_by_token_shows_its_metadata_and_is_never_wrapped(sh, flag):
     token = sh.server.token("default", meta={"team": "a"})["client_token"]
     assert pairs(sh(f"login {flag} {token}"))["token_meta_team"] == "a"
     assert (sh.home / ".vault-token").read_text() == token
+
+
+def test_the_status_of_init_has_vaults_key(sh):
+    assert sh.json("operator init -status")["Initialized"] is True

@@ -72,6 +72,8 @@ int init_status(struct cli *c)
     if (r < 0) /* 2 would mean not initialised */
         return cli_fail(c, 1, "Error checking init status: %s", c->error);
     bool yes = json_get_bool(answer, "initialized", false);
+    /* Vault's command line spells this key with a capital, and earlier releases of ours did not. */
+    json_set_cstr(out, "Initialized", json_bool(&c->a, yes));
     json_set_cstr(out, "initialized", json_bool(&c->a, yes));
     if (c->format != CLI_TABLE)
         output_data(c, out);
