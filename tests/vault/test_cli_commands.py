@@ -4,6 +4,7 @@ import base64
 import json
 import os
 import re
+import select
 import shlex
 import subprocess
 import tempfile
@@ -38,6 +39,19 @@ class Shell:
 
     def error(self, line, code, **options):
         return " ".join(self.run(line, code, **options).stderr.split())
+
+    def answer(self, line, question, reply):
+        """Runs on a terminal, types the reply when the question appears, and returns the exit status."""
+        master, slave = os.openpty()
+        with subprocess.Popen([self.server.binary, *shlex.split(line)], env=self.env(), stdin=slave, stdout=slave,
+                              stderr=slave) as process, open(master, "r+b", buffering=0) as terminal:
+            os.close(slave)
+            seen = b""
+            while question.encode() not in seen:
+                assert select.select([terminal], [], [], CALL_TIMEOUT_S)[0], seen
+                seen += terminal.read(1000)
+            terminal.write(f"{reply}\n".encode())
+            return process.wait(CALL_TIMEOUT_S)
 
 
 def cells(text):
@@ -340,16 +354,7 @@ def test_a_second_factor_is_asked_for_on_a_terminal(sh, root, name):
     root.must(root.write(f"{sh.server.mount(name, 'totp')}/keys/k", url=url))
     right, stored = root.read(f"{name}/code/k").data["code"], sh.home / ".vault-token"
     for code, status in ("wrong", 2), (right, 0):
-        master, slave = os.openpty()
-        with open(master, "r+b", buffering=0) as terminal, subprocess.Popen(
-                [sh.server.binary, "login", "-method=userpass", f"username={name}", "password=pw"], env=sh.env(), stdin=slave, stdout=slave,
-                stderr=slave) as login:
-            os.close(slave)
-            seen = b""
-            while b'of type "totp":' not in seen:
-                seen += terminal.read(1000)
-            terminal.write(f"{code}\n".encode())
-            assert login.wait(CALL_TIMEOUT_S) == status
+        assert sh.answer(f"login -method=userpass username={name} password=pw", 'of type "totp":', code) == status
         assert stored.exists() == (status == 0)
     assert root.read("auth/token/lookup-self", by=stored.read_text()).data["entity_id"] == entity
 
@@ -398,6 +403,13 @@ def test_a_delete_below_no_mount_fails(sh):
     assert "Success!" in sh("delete kv1/none")
 
 
+@pytest.mark.parametrize("line", ["delete kv/{}", "write kv/{} a=2"])
+def test_a_path_of_version_1_fails_in_version_2_and_the_reason_is_shown(sh, name, line):
+    sh(f"kv put kv/{name} a=1")
+    assert "Invalid path for a versioned K/V secrets engine" in sh.error(line.format(name), 2)
+    assert sh(f"kv get -field=a kv/{name}") == "1"
+
+
 def test_a_patch_by_rewriting_keeps_to_cas(sh, name):
     """HashiCorp's command line ignores the flag here."""
     for value in "12":
@@ -422,6 +434,7 @@ def test_capabilities_of_an_accessor_need_the_accessor(sh):
 def test_a_password_may_end_with_a_space(sh, root, name):
     root.must(root.write(f"auth/userpass/users/{name}", password="pw "))
     assert is_valid(root, sh(f"login -token-only -method=userpass username={name} 'password=pw '"))
+    assert [sh.answer(f"login -method=userpass username={name}", "hidden): ", typed) for typed in ("pw ", "pw")] == [0, 2]
 
 
 @pytest.mark.parametrize("flag", ["", "-wrap-ttl=1m"])

@@ -641,6 +641,12 @@ def test_login_token_only_stores_nothing(cli, tmp_path):
     assert not (tmp_path / ".vault-token").exists()
 
 
+@pytest.mark.parametrize("body, code", [(None, 0), ({"errors": []}, 0), (b"<html>Not Found</html>", 2)])
+def test_a_proxys_404_is_not_taken_for_a_delete_of_nothing(cli, body, code):
+    done = cli.run(cli.stub({"DELETE /v1/secret/foo": (404, body)}), "delete", "secret/foo")
+    assert (done.returncode, "Success!" in done.stdout) == (code, code == 0), done
+
+
 def test_the_unseal_key_is_asked_for_without_echo(cli):
     stub = cli.stub({"PUT /v1/sys/unseal": (200, OPEN), "GET /v1/sys/leader": (200, LEADER)})
     master, slave = pty.openpty()

@@ -83,7 +83,7 @@ static int complete(struct cli *c, const struct method *m, struct json *config)
                         "Error authenticating: '%s' must be specified with "
                         "-non-interactive",
                         m->secret);
-    } else if (prompt_hidden(c, m->question, &value, &e) < 0) {
+    } else if ((m->user ? prompt_password : prompt_hidden)(c, m->question, &value, &e) < 0) {
         return cannot_ask(c, m->secret, e.msg);
     }
     json_set_cstr(config, m->secret, json_cstr(&c->a, value));

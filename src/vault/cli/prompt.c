@@ -34,7 +34,7 @@ static char *trimmed(struct cli *c, char *line)
     return cli_str(c, slice_of(line, n));
 }
 
-int prompt_hidden(struct cli *c, const char *question, char **ret, struct err *e)
+int prompt_password(struct cli *c, const char *question, char **ret, struct err *e)
 {
     struct termios was, quiet;
     char line[LINE_MAX_BYTES];
@@ -57,9 +57,18 @@ int prompt_hidden(struct cli *c, const char *question, char **ret, struct err *e
     fputc('\n', c->out);
     if (r < 0)
         return err_set(e, r, "user canceled");
-    *ret = trimmed(c, line);
+    *ret = cli_str(c, slice_str(line));
     explicit_bzero(line, sizeof line);
     return 0;
+}
+
+int prompt_hidden(struct cli *c, const char *question, char **ret, struct err *e)
+{
+    const int r = prompt_password(c, question, ret, e);
+
+    if (r == 0)
+        *ret = trimmed(c, *ret);
+    return r;
 }
 
 static int read_all(int fd, struct buf *b)

@@ -11,6 +11,8 @@
 /* Asks on stdout and reads a line from the terminal on stdin without echo. 0, -ENOTTY when stdin is
  * no terminal, -EINTR on Ctrl-C. *ret in the arena, trimmed. */
 int prompt_hidden(struct cli *c, const char *question, char **ret, struct err *e);
+/* Does the same, but keeps the spaces at both ends of the line. */
+int prompt_password(struct cli *c, const char *question, char **ret, struct err *e);
 /* All of a file, or of stdin for "-": up to PROMPT_MAX. 0 or negative. */
 int prompt_read(struct cli *c, const char *path, struct slice *ret, struct err *e);
 /* The same for what a request will carry: nothing but blanks is refused, as a pipe without a writer

@@ -1,6 +1,7 @@
 /* The envelope of an answer, and the four verbs that bring one. */
 #include "base/percent.h"
 #include "vault/cli/api.h"
+#include "vault/cli/output.h"
 #include "http-client/http.h"
 
 /* A member that is neither absent nor null. */
@@ -101,27 +102,42 @@ int api_list(struct cli *c, const char *path, struct api_secret **ret)
     return verb(c, &(struct api_call){"GET", path, .query = "list=true"}, ret);
 }
 
+/* A 404 with errors, warnings or a proxy's page means a wrong path, so what the caller meant may
+ * still be there. */
+static bool is_wrong_path(const struct api_answer *a)
+{
+    const struct json *errors = json_get(a->json, "errors");
+    const struct json *warnings = json_get(a->json, "warnings");
+
+    return a->status == 404 &&
+           (a->json ? (errors && errors->first) || (warnings && warnings->first) : a->body.n > 0);
+}
+
+/* Version 2 of kv gives the reason for its 404 only as a warning. */
+static int refused(struct cli *c, int r, const struct api_answer *a)
+{
+    if (r == API_ERROR)
+        output_warnings(c, secret_of(c, a->json));
+    return r;
+}
+
 int api_delete(struct cli *c, const char *path, const struct json *params, struct api_secret **ret)
 {
-    struct api_answer a;
+    struct api_answer a = {0};
     int r = api_call(c, &(struct api_call){"DELETE", path, .query = api_query(c, params)}, &a);
 
     *ret = NULL;
-    if (r == API_SHOWN)
-        return r;
-    /* A 404 with errors means a wrong path, so what the caller meant may still be there. */
-    const struct json *errors = json_get(a.json, "errors");
-    return r < 0 && errors && errors->first ? r : take_answer(c, r, &a, ret);
+    return r == API_SHOWN || is_wrong_path(&a) ? refused(c, r, &a) : take_answer(c, r, &a, ret);
 }
 
 /* A write to where nothing is fails, whatever came with the 404. */
 static int write_verb(struct cli *c, const struct api_call *call, struct api_secret **ret)
 {
-    struct api_answer a;
+    struct api_answer a = {0};
     int r = api_call(c, call, &a);
 
     *ret = r == 0 ? secret_of(c, a.json) : NULL;
-    return r;
+    return r < 0 ? refused(c, r, &a) : 0;
 }
 
 int api_write(struct cli *c, const char *path, const struct json *body, struct api_secret **ret)
