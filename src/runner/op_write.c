@@ -34,12 +34,17 @@ static bool is_id_out_of_range(const struct op_call *c, const char *member)
     return value && value->kind == JSON_NUM && (id < -1 || id >= UINT32_MAX);
 }
 
+static bool is_owner_out_of_range(const struct op_call *c)
+{
+    return is_id_out_of_range(c, "uid") || is_id_out_of_range(c, "gid");
+}
+
 static int set_owner(const struct op_call *c, int fd)
 {
     const uid_t uid = (uid_t)json_get_i64(c->request, "uid", -1);
     const gid_t gid = (gid_t)json_get_i64(c->request, "gid", -1);
 
-    if (is_id_out_of_range(c, "uid") || is_id_out_of_range(c, "gid"))
+    if (is_owner_out_of_range(c))
         return -EINVAL;
     /* chown is skipped, since even a call that changes nothing would remove the file's
      * capabilities. */
@@ -383,6 +388,8 @@ int op_mkdir(struct op_call *c)
 
     if (r < 0)
         return r;
+    if (is_owner_out_of_range(c))
+        return err_set(c->err, -EINVAL, "set the owner of %s", path);
     if (mkdirat(w.dir, w.name, json_get(c->request, "mode") ? 0700 : 0777) < 0)
         return err_set(c->err, -errno, "make the directory %s", path);
     return change_attributes(c, &w, path);

@@ -202,6 +202,7 @@ def test_an_id_that_is_too_large_does_not_stand_for_root(chrooted, root, member,
     for op in "write", "chattr":
         assert chrooted(op, **NAMES, mode=0o6755, **{member: number})["error"] == "EINVAL"
         assert attributes(file) == (ANN, ANN, 0o644)
+    assert chrooted("mkdir", path="/made", **{member: number})["error"] == "EINVAL" and not (root / "made").exists()
 
 
 def test_a_users_link_gets_another_owner_only_with_its_text(chrooted, root):
