@@ -68,6 +68,15 @@ def test_a_pipe_in_the_place_of_a_file_stops_nobody(rkt, image):
     rkt("image", "gc", "--grace-period=0s", status=None, timeout=10)
 
 
+def test_an_image_that_cannot_be_removed_fails_the_command(rkt, image):
+    fetch(rkt, image())
+    records = rkt.data / "cas/image"
+    records.chmod(0o2755)
+    for command in ("rm", "example.com/app"), ("gc", "--grace-period=0s"):
+        result = rkt("image", *command, user=MEMBER, group=records.stat().st_gid, extra_groups=[], cwd="/", status=254)
+        assert "1 image(s) cannot be removed" in result.err and os.listdir(records)
+
+
 def test_a_tree_that_somebody_else_has_made_is_no_root(rkt, image):
     fetch(rkt, image())
     assert as_member(rkt, "mkdir -m 755 cas/tree").returncode == 0

@@ -5,23 +5,29 @@
 #include "rkt/pod/pod.h"
 #include "rkt/store/tree.h"
 
-static void say_count(unsigned n)
+struct removals {
+    unsigned done, failed;
+};
+
+static int report(const struct removals *count, struct err *e)
 {
-    if (n)
-        cli_note("%u image(s) successfully removed", n);
+    if (count->done)
+        cli_note("%u image(s) successfully removed", count->done);
+    return count->failed ? err_say(e, -EIO, "%u image(s) cannot be removed", count->failed) : 0;
 }
 
-/* 1 when it is gone. */
-static int remove_one(struct store *s, const char *key)
+static void remove_one(struct store *s, const char *key, struct removals *count)
 {
     struct err e = {0};
+    const int r = store_remove(s, key, &e);
 
-    if (store_remove(s, key, &e) < 0) {
+    if (r < 0) {
         cli_note("%s", e.msg);
-        return 0;
+        count->failed += r != -ENOENT; /* Another command may have removed it meanwhile. */
+        return;
     }
     printf("successfully removed aci for image: \"%s\"\n", key);
-    return 1;
+    count->done++;
 }
 
 /* The key of what is meant; of a record that is damaged, the ID itself says which. */
@@ -42,7 +48,7 @@ int image_rm_run(const struct rkt *r, void *flags, int argc, char **argv, struct
 {
     cleanup_store struct store *s = NULL;
     char key[IMAGE_KEY_MAX];
-    unsigned removed = 0;
+    struct removals count = {0};
     struct arena a;
 
     if (argc < 1)
@@ -53,12 +59,11 @@ int image_rm_run(const struct rkt *r, void *flags, int argc, char **argv, struct
     arena_init(&a, IMAGES_MEMORY_MAX);
     for (int i = 0; i < argc; i++) {
         if (find_key(r, s, &a, argv[i], key))
-            removed += (unsigned)remove_one(s, key);
+            remove_one(s, key, &count);
         arena_reset(&a);
     }
     arena_deinit(&a);
-    say_count(removed);
-    return 0;
+    return report(&count, e);
 }
 
 /* ---- gc ---- */
@@ -83,15 +88,14 @@ static int remove_unused(const struct rkt *r, struct store *s, uint64_t grace_ns
     cleanup_free struct pod_id *ids = NULL;
     struct image *list;
     size_t n, npods;
-    unsigned removed = 0;
+    struct removals count = {0};
     int rc = store_list(s, a, &list, &n, e);
 
     rc = rc < 0 ? rc : pod_list(r, PLACE_RUN, PLACE_RUN, &ids, &npods, e);
     for (size_t i = 0; rc == 0 && i < n; i++)
         if (list[i].used_ns + grace_ns < now && !runs(r, ids, npods, list[i].key))
-            removed += (unsigned)remove_one(s, list[i].key);
-    say_count(removed);
-    return rc;
+            remove_one(s, list[i].key, &count);
+    return rc < 0 ? rc : report(&count, e);
 }
 
 int image_gc_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *e)
