@@ -206,6 +206,13 @@ def test_a_pod_whose_engine_never_began_is_collected(rkt):
     assert rkt.folder(uuid) is None
 
 
+def test_gc_with_the_name_of_one_does_not_remove_all(rkt):
+    named, other = rkt.pod(hello=HELLO), rkt.pod(hello=HELLO)
+    assert "'rkt rm'" in rkt("gc", "--expire-prepared=0s", named, status=254).err
+    assert "'rkt image rm'" in rkt("image", "gc", "--grace-period=0s", "example.com/a", status=254).err
+    assert rkt.folder(named) and rkt.folder(other)
+
+
 def test_a_broken_preparation_and_an_old_pod_are_garbage(rkt):
     broken, old = rkt.pod(hello=HELLO), rkt.pod(hello=HELLO)
     (rkt.data / "pods/prepare").mkdir()

@@ -128,6 +128,8 @@ int gc_run(const struct rkt *r, void *flags, int argc, char **argv, struct err *
     struct collection c = {.r = r, .flags = flags, .now_ns = clock_wall_ns(&clock_system)};
     int rc = 0;
 
+    if (argc > 0)
+        return err_say(e, ERR_USAGE, "gc takes no arguments; 'rkt rm' removes single pods");
     for (size_t i = 0; i < ARRAY_LEN(steps) && rc == 0; i++)
         if (steps[i].only_marks || !c.flags->mark_only)
             rc = each(&c, steps[i].place, steps[i].act, e);

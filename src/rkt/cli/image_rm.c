@@ -103,8 +103,10 @@ int image_gc_run(const struct rkt *r, void *flags, int argc, char **argv, struct
     const struct image_gc_flags *f = flags;
     cleanup_store struct store *s = NULL;
     struct arena a;
-    int rc = store_open(r, &s, e);
 
+    if (argc > 0)
+        return err_say(e, ERR_USAGE, "gc takes no arguments; 'rkt image rm' removes single images");
+    int rc = store_open(r, &s, e);
     if (rc < 0)
         return rc;
     if (geteuid() == 0)
