@@ -54,6 +54,8 @@ static int which_machine(int argc, char **argv, struct local_names *own, struct 
 {
     struct err e;
 
+    if (argc > 1)
+        return complain("Only one machine-id may be given.");
     if (argc) {
         *ret = (struct machine){.id = argv[0]};
         return 0;
@@ -171,7 +173,13 @@ static int run_reboot(const struct conf *c, int argc, char **argv)
 
     if (geteuid() != 0)
         return complain("Must be root to initiate reboot.");
-    if (which_machine(0, NULL, &own, &rb.machine) || open_lock(c, &l))
+    if (which_machine(0, NULL, &own, &rb.machine))
+        return 1;
+    for (int i = 0; i < argc; i++)
+        if (strcmp(argv[i], rb.machine.id) != 0)
+            return complain("Only this machine can be rebooted, and \"%s\" is not its machine-id.",
+                            argv[i]);
+    if (open_lock(c, &l))
         return 1;
     if (bus_open(&rb.bus, &e) < 0) {
         lock_close(l);

@@ -82,6 +82,14 @@ def test_machines_take_turns(ctl):
     assert ctl.run("status") == "Available: 1\nMax: 2\n\nMACHINE ID\nb\n"
 
 
+@one_store
+def test_a_second_machine_is_not_passed_over(ctl):
+    ctl.run("lock", "a")
+    for command in "lock", "unlock":
+        assert ctl.run(command, "a", "b", status=1) == "Only one machine-id may be given.\n"
+    assert ctl.holders() == ["a\n"]
+
+
 def test_the_key_is_the_originals(store):
     Ctl(store, "").run("status")
     assert store.api.Range(key=KEY).kvs[0].value == b'{"semaphore":1,"max":1,"holders":null}'
@@ -450,6 +458,17 @@ def test_an_unhealthy_machine_keeps_its_ticket_when_its_reboot_fails(daemon, ctl
                bus=NO_BUS if failure == "no bus" else machine)
     assert d.process.wait(PATIENCE_S) == 1
     assert ctl.holders() == [MACHINE + "\n"]
+
+
+@needs_machine_id
+@needs_root
+@one_store
+def test_this_machine_does_not_reboot_in_place_of_another(ctl, machine, tmp_path):
+    by_hand = Ctl(ctl.store, ctl.group, machine)
+    assert '"other" is not its machine-id' in by_hand.run("reboot", "other", status=1)
+    assert not (tmp_path / "asked").exists() and ctl.holders() == [""]
+    by_hand.run("reboot", MACHINE)
+    assert (tmp_path / "asked").exists()
 
 
 @needs_machine_id
