@@ -128,6 +128,20 @@ static int run_when_free(const struct command *cmd, const struct util_conf *c, i
     }
 }
 
+/* A command ignores the flags of others, unless it would then write data that was to be left out.
+ */
+static int check_foreign_flags(const struct command *cmd, const struct util_conf *c, struct err *e)
+{
+    const bool exports = cmd->run == util_export;
+
+    if (c->rev && (exports || cmd->run == util_import || cmd->run == util_snapshot_restore))
+        return err_say(e, ERR_USAGE, "--rev is only for hashkv: %s takes all revisions", cmd->name);
+    if (c->drop_auth && exports)
+        return err_say(e, ERR_USAGE,
+                       "--drop-auth is only for import and restore: export keeps users and roles");
+    return 0;
+}
+
 static int run(struct util_conf *c, struct opt_set *set, int n, char **words, struct err *e)
 {
     struct slice parent;
@@ -145,6 +159,8 @@ static int run(struct util_conf *c, struct opt_set *set, int n, char **words, st
         return err_set(e, ERR_USAGE, "usage: etcdutl %s", cmd->usage);
     if (cmd->needs_data_dir && (!c->data_dir || !*c->data_dir))
         return err_set(e, ERR_USAGE, "--data-dir is missing; usage: etcdutl %s", cmd->usage);
+    if (check_foreign_flags(cmd, c, e) < 0)
+        return ERR_USAGE;
     c->bump_is_told = opt_given(set, "bump-revision") || opt_given(set, "mark-compacted");
     enum data_dir_state state;
     int r = cmd->needs_data_dir ? data_dir_look(c->data_dir, c->wal_dir, &state, e) : 0;

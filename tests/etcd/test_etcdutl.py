@@ -102,6 +102,15 @@ def test_hashkv_of_a_file_is_that_of_its_member(fresh, tmp_path):
     assert "compacted" in run("hashkv", tmp_path / "s.db", "--rev", 5).stderr
 
 
+def test_a_flag_that_cannot_leave_data_out_is_refused(fresh, tmp_path):
+    snapshot, new = tmp_path / "s.db", tmp_path / "new"
+    save_snapshot(fresh, snapshot)
+    for *words, flag in (("snapshot", "restore", snapshot, "--data-dir", new, "--rev=1"), ("import", snapshot, "--data-dir", new, "--rev=1"),
+                         ("export", snapshot, new, "--rev=1"), ("export", snapshot, new, "--drop-auth")):
+        done = run(*words, flag)
+        assert done.returncode != 0 and "is only for" in done.stderr and not new.exists()
+
+
 @pytest.mark.parametrize("place", ["middle", "sum", "cut"])
 def test_damaged_snapshot_is_refused(fresh, tmp_path, place):
     fill(fresh)

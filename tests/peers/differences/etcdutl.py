@@ -24,7 +24,8 @@ DIFFERENCES = {
           [f"{EXACT} --initial-cluster=", f"{EXACT} --name=*", f"{EXACT} --initial-advertise-peer-urls=http:*"], TAKEN),
         D("`--wal-dir` may name an empty directory, such as the mount point of a disk. Upstream wants one that does not exist.",
           [f"{EXACT} --wal-dir=vacant"], TAKEN),
-        D("Every command takes every flag, and ignores those of other commands. Upstream refuses them.",
+        D("Every command takes every flag, and ignores those of other commands. Upstream refuses them. Only `--rev` on a command that "
+          "copies a store, and `--drop-auth` on `export`, are errors.",
           ["snapshot status snapshot --rev=1"], TAKEN),
         D("A missing or unknown subcommand, an argument too many and a negative `--timeout` or `--rev` are errors, so that a script with a "
           "misspelt command fails. Upstream prints its help or ignores the word, and succeeds.",
