@@ -435,6 +435,13 @@ def test_older_names_of_the_endpoints(server):
         assert client("ls", ETCDCTL_PEERS=server.url)[0] == client("ls", ETCDCTL_ENDPOINT=server.url)[0] == 0
 
 
+def test_an_older_flag_for_the_endpoints_counts_before_the_variable(new_server):
+    usual, meant = (new_server(args=V2).start().url for _ in range(2))
+    for flag in "--peers", "-C", "--endpoint":
+        assert ours(usual)(f"{flag} {meant} set /a 1")[0] == 0
+        assert ours(usual)("get /a")[0] == 4 and ours(meant)("rm /a")[0] == 0
+
+
 def test_a_server_without_v2_is_named_as_that(binary, new_server):
     code, _, err = ours(new_server(binary=binary, args=["--enable-v2=false"]).start().url)("set /a 1")
     assert code == 4 and "--enable-v2" in err

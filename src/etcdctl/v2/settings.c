@@ -66,6 +66,12 @@ static void read_environment(struct ctl2 *c)
 {
     const char *insecure = getenv("ETCDCTL_INSECURE_DISCOVERY") ?: "";
 
+    /* A flag counts before every variable, also under one of its older names. */
+    const char *older = client_env_is_set(c->flags.endpoint) ? c->flags.endpoint : c->flags.peers;
+    if (client_env_is_set(older) && !client_env_is_set(c->flags.endpoints)) {
+        free(c->flags.endpoints);
+        c->flags.endpoints = xstrdup(older);
+    }
     for (size_t i = 0; i < ARRAY_LEN(variables); i++) {
         char **field = (void *)((char *)&c->flags + variables[i].offset);
         const char *value = variables[i].of_v3 && c->chosen ? NULL : getenv(variables[i].name);
