@@ -41,7 +41,11 @@ int password_read(bool may_be_blank, char **ret)
     cleanup_free char *line = ask_line(&whole);
     char *word = line + strspn(line, " \t");
 
-    word[strcspn(word, " \t")] = 0;
+    char *end = word + strcspn(word, " \t");
+
+    if (end[strspn(end, " \t")])
+        fputs("Warning: only the first word of the line is taken as the password\n", stderr);
+    *end = 0;
     if (!*word && !(may_be_blank && whole))
         return ctl_error(CTL_BAD_ARGS, "empty password");
     *ret = xstrdup(word);

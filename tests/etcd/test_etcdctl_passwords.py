@@ -24,3 +24,10 @@ def test_a_blank_line_makes_a_user_whom_no_password_logs_in(new_server):
 def test_an_empty_password_is_refused_otherwise(shared, command, stdin):
     done = Ctl(shared, our_etcdctl()).run("user", *command.split(), "--interactive=false", stdin=stdin)
     assert done.returncode == 128 and "empty password" in done.stderr
+
+
+def test_a_password_that_is_cut_at_a_blank_brings_a_warning(new_server):
+    ctl = Ctl(new_server(args=["--bcrypt-cost=4"]).start(), our_etcdctl())
+    for command, line, warns in ("add", "two words\n", True), ("passwd", "two\twords\n", True), ("passwd", " one \n", False):
+        done = ctl.run("user", command, "ann", "--interactive=false", stdin=line)
+        assert done.returncode == 0 and ("only the first word" in done.stderr) == warns
