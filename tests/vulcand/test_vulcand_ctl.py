@@ -73,6 +73,14 @@ def test_what_is_not_the_api_is_an_error(command: str) -> None:
             assert status == 1 and message in text
 
 
+def test_removing_what_is_not_there_brings_a_warning(new_vulcand: New, fresh: Any) -> None:
+    v = new_vulcand(etcd=fresh)
+    v.vctl("backend", "upsert", "-id", "b")
+    v.vctl("server", "upsert", "-b", "b", "-id", "s", "-url", f"http://127.0.0.1:{free_port()}")
+    for backend, warning in ("misspelt", "WARNING: there was no such server\n"), ("b", ""):
+        assert vctl("-vulcan", f"http://127.0.0.1:{v.api_port}", "server", "rm", "-b", backend, "-id", "s") == (0, f"{warning}OK: Server s deleted\n")
+
+
 def test_the_severity_is_shown_and_changed(new_vulcand: New) -> None:
     v = new_vulcand()
     for given, shown in ("WARN", "warning"), ("trace", "debug"):

@@ -18,11 +18,11 @@ static int read_reply(struct ctl *c, const struct http_reply *reply, struct json
     if (reply->status == 200)
         return 0;
     struct slice message = json_get_str(*ret, "message");
+    const int code = reply->status == 404 ? ERR_NOT_FOUND : ERR_INTERNAL;
 
-    return message.n
-               ? err_set(&c->error, ERR_INTERNAL, "%.*s", (int)message.n, (const char *)message.p)
-               : err_set(&c->error, ERR_INTERNAL, "%s responded with status %u", c->url,
-                         reply->status);
+    return message.n ? err_set(&c->error, code, "%.*s", (int)message.n, (const char *)message.p)
+                     : err_set(&c->error, ERR_INTERNAL, "%s responded with status %u", c->url,
+                               reply->status);
 }
 
 int ctl_request(struct ctl *c, const char *method, const char *target, struct slice body,

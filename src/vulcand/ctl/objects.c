@@ -82,8 +82,12 @@ int run_rm(struct ctl *c)
 {
     const struct model_key key = key_of(c);
     struct json *response;
+    /* With v3 keys, the API also reports success for an object that is not there. */
+    const bool absent = request(c, "GET", &key, false, SLICE_EMPTY, &response) == ERR_NOT_FOUND;
     int r = request(c, "DELETE", &key, false, SLICE_EMPTY, &response);
 
+    if (r == 0 && absent)
+        fprintf(stderr, "WARNING: there was no such %s\n", model_kinds[key.kind].name);
     if (r == 0 && key.kind == MODEL_SERVER)
         print_ok("Server %s deleted", flag_text(c, "id"));
     else if (r == 0)
