@@ -236,6 +236,11 @@ def test_audit_devices_are_listed(sh):
     sh("audit disable a")
 
 
+def test_a_list_of_plugins_needs_a_known_type(sh):
+    assert '"bogus" is not a supported plugin type' in sh.error("plugin list bogus", 2)
+    assert sh("plugin list unknown") == sh("plugin list ''") == sh("plugin list")
+
+
 def test_the_catalog_has_the_built_in_plugins(sh):
     catalog = sh.json("plugin list")
     assert "userpass" in catalog["auth"] and "transit" in catalog["secret"] and "postgresql-database-plugin" in catalog["database"]

@@ -5,14 +5,21 @@ static int cmd_list(struct cli *c, int argc, char **argv)
 {
     static const char *const types[] = {"auth", "database", "secret"};
     struct json *answer, *by_type = json_obj(&c->a);
-    int r = api_json(c, "GET", "sys/plugins/catalog", NULL, &answer);
+    const bool all =
+        !argc || !*argv[0] || strcmp(argv[0], "unknown") == 0; /* Upstream's word for any type. */
+    bool known = all;
 
+    for (size_t i = 0; !known && i < ARRAY_LEN(types); i++)
+        known = strcmp(argv[0], types[i]) == 0;
+    if (!known)
+        return cli_fail(c, 2, "Error parsing type: \"%s\" is not a supported plugin type", argv[0]);
+    int r = api_json(c, "GET", "sys/plugins/catalog", NULL, &answer);
     if (r < 0)
         return api_fail(c, r, "Error listing available plugins");
     const struct json *data = json_get(answer, "data");
     for (size_t i = 0; i < ARRAY_LEN(types); i++) {
         struct json *names = json_get(data, types[i]);
-        if (names && (!argc || strcmp(argv[0], types[i]) == 0))
+        if (names && (all || strcmp(argv[0], types[i]) == 0))
             json_set_cstr(by_type, types[i], json_clone(&c->a, names));
     }
     return output_map(c, by_type);
