@@ -451,3 +451,9 @@ def test_a_login_by_token_shows_its_metadata_and_is_never_wrapped(sh, flag):
 
 def test_the_status_of_init_has_vaults_key(sh):
     assert sh.json("operator init -status")["Initialized"] is True
+
+
+def test_a_login_without_lookup_stores_the_token_unchecked(sh):
+    assert '"lookup" as boolean' in sh.error("login abc lookup=maybe", 2)
+    assert "error looking up token" in sh.error("login abc lookup=true", 2)
+    assert pairs(sh("login abc lookup=false"))["token"] == (sh.home / ".vault-token").read_text() == "abc"

@@ -8,6 +8,7 @@
 #include "vault/cli/output.h"
 #include "vault/cli/prompt.h"
 #include "vault/cli/token_file.h"
+#include "vault/core/field.h"
 
 /* A method: what it is asked with. Everything else given as K=V goes along. */
 static const struct method {
@@ -115,9 +116,19 @@ static struct api_secret *as_login(struct cli *c, const struct json *data)
 static int by_token(struct cli *c, const struct json *config, struct api_secret **ret)
 {
     const bool shown = c->f.output_curl_string || c->f.output_policy;
+    const struct slice lookup = json_get_str(config, "lookup");
+    bool looks_up = true;
     struct api_answer a;
 
     c->token = cli_str(c, json_get_str(config, "token"));
+    if (lookup.n && field_bool(lookup, &looks_up) < 0)
+        return cli_fail(c, 2, "Error authenticating: Failed to parse \"lookup\" as boolean");
+    if (!looks_up) {
+        struct json *known = json_obj(&c->a);
+        json_set_cstr(known, "id", json_cstr(&c->a, c->token));
+        *ret = as_login(c, known);
+        return 0;
+    }
     /* The lookup is never wrapped, because a wrapped one holds no token to store. */
     int r = api_call(c, &(struct api_call){"GET", "auth/token/lookup-self", .aside = !shown}, &a);
     if (r < 0)
