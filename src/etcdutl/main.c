@@ -128,8 +128,7 @@ static int run_when_free(const struct command *cmd, const struct util_conf *c, i
     }
 }
 
-/* A command ignores the flags of others, unless it would then write data that was to be left out.
- */
+/* A command ignores the flags of others, except those that ask it to leave data out. */
 static int check_foreign_flags(const struct command *cmd, const struct util_conf *c, struct err *e)
 {
     const bool exports = cmd->run == util_export;

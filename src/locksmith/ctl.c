@@ -175,8 +175,9 @@ static int run_reboot(const struct conf *c, int argc, char **argv)
         return complain("Must be root to initiate reboot.");
     if (which_machine(0, NULL, &own, &rb.machine))
         return 1;
+    /* People type "now" as they do for shutdown, and it names no other machine. */
     for (int i = 0; i < argc; i++)
-        if (strcmp(argv[i], rb.machine.id) != 0)
+        if (strcmp(argv[i], rb.machine.id) != 0 && strcmp(argv[i], "now") != 0)
             return complain("Only this machine can be rebooted, and \"%s\" is not its machine-id.",
                             argv[i]);
     if (open_lock(c, &l))

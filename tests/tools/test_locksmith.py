@@ -463,11 +463,12 @@ def test_an_unhealthy_machine_keeps_its_ticket_when_its_reboot_fails(daemon, ctl
 @needs_machine_id
 @needs_root
 @one_store
-def test_this_machine_does_not_reboot_in_place_of_another(ctl, machine, tmp_path):
+@pytest.mark.parametrize("word", [MACHINE, "now"], ids=["own id", "now"])
+def test_this_machine_does_not_reboot_in_place_of_another(ctl, machine, tmp_path, word):
     by_hand = Ctl(ctl.store, ctl.group, machine)
     assert '"other" is not its machine-id' in by_hand.run("reboot", "other", status=1)
     assert not (tmp_path / "asked").exists() and ctl.holders() == [""]
-    by_hand.run("reboot", MACHINE)
+    by_hand.run("reboot", word)
     assert (tmp_path / "asked").exists()
 
 
