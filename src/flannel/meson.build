@@ -16,4 +16,4 @@ foreach name : ['choose', 'lease', 'network']
   unit_tests += [['flannel', 'flannel_' + name, files('model/test_' + name + '.c'), dep_flannel]]
 endforeach
 unit_tests += [['flannel', 'flannel_wireguard', files('test_wireguard.c'),
-  [dep_flannel, declare_dependency(link_args: '-Wl,--wrap=nl_talk,--wrap=link_ensure')]]]
+  [dep_flannel, declare_dependency(link_args: '-Wl,--wrap=nl_open,--wrap=nl_talk,--wrap=link_ensure')]]]

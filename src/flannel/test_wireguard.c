@@ -156,6 +156,12 @@ static void dump_device(const struct kernel_device *device,
     }
 }
 
+int __wrap_nl_open(int protocol);
+int __wrap_nl_open(int protocol)
+{
+    return open("/dev/null", O_RDONLY | O_CLOEXEC);
+}
+
 int __wrap_nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlmsghdr *h),
                    void *ctx);
 int __wrap_nl_talk(int fd, struct nl_msg *m, void (*found)(void *ctx, const struct nlmsghdr *h),

@@ -79,7 +79,7 @@ int disk_check_boot(struct err *e)
         return err_say(
             e, ERR_CONFIG,
             "the boot partition or the firmware has added a command line, credentials "
-            "or extensions to the release; the partition must hold only EFI/BOOT/BOOTX64.EFI");
+            "or extensions to the release; the partition must hold only its program in EFI/BOOT");
     pcrs.mask = PCRS_READ | PCRS_ADDED;
     return r ?: tpm_pcrs_check_measured(&pcrs, PCRS_READ, e);
 }

@@ -125,18 +125,28 @@ static int teardown(void **state)
     return chdir("/") ?: file_remove_all(AT_FDCWD, top);
 }
 
+/* An entry has the sizes of its whole path and of its file's name. BOOTAA64 is one character
+ * longer than BOOTX64. */
+#if defined(__aarch64__)
+#define PATH_SIZE "\x60"
+#define FILE_SIZE "\x32"
+#else
+#define PATH_SIZE "\x5e"
+#define FILE_SIZE "\x30"
+#endif
+
 static void boot_entries_are_made_once_and_others_stay(void **state)
 {
     static const char entry[] = "\7\0\0\0"
-                                "\1\0\0\0\x5e\0s\0t\0e\0a\0d\0 \0a\0\0\0"
+                                "\1\0\0\0" PATH_SIZE "\0s\0t\0e\0a\0d\0 \0a\0\0\0"
                                 "\4\1\x2a\0\1\0\0\0\0\x08\0\0\0\0\0\0\0\0\x08\0\0\0\0\0"
                                 "\x33\x22\x11\0\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff\2\2"
-                                "\4\4\x30\0\\\0E\0F\0I\0";
+                                "\4\4" FILE_SIZE "\0\\\0E\0F\0I\0";
 
     assert_int_equal(updater_sync(&u, &e), 0);
     assert_true(slice_eq(get(VARIABLE("BootOrder")), SLICE_LIT("\7\0\0\0\2\0\4\0\1\0\0\0")));
     assert_true(slice_starts(get(VARIABLE("Boot0002")), SLICE_LIT(entry)));
-    assert_int_equal(get(VARIABLE("Boot0002")).n, 4 + 6 + 16 + 0x5e);
+    assert_int_equal(get(VARIABLE("Boot0002")).n, 4 + 6 + 16 + PATH_SIZE[0]);
     assert_int_equal(get(VARIABLE("Boot0005")).n, 0);
 }
 

@@ -15,6 +15,7 @@
 #include <cmocka.h>
 
 #include "base/arena_testing.h"
+#include "base/emulator_testing.h"
 #include "http-client/stub_testing.h"
 #include "vault/seal/pkcs11_call.h"
 #include "vault/store/failures_testing.h"
@@ -420,6 +421,12 @@ __attribute__((visibility("default"))) CK_RV C_GetFunctionList(CK_FUNCTION_LIST 
     return respond(__func__);
 }
 
+/* The helper is this program, started again. */
+static void need_helper(void)
+{
+    skip_in_emulator("way to start the program again");
+}
+
 static void assert_fails(int result, const char *message)
 {
     assert_int_equal(round_trip(), result);
@@ -430,6 +437,7 @@ static void one_helper_logs_in_once_and_outlives_a_signal(void **state)
 {
     uint8_t key[SEAL_KEY_BYTES];
 
+    need_helper();
     let_fail("C_Encrypt", IS_SIGNALLED);
     assert_int_equal(round_trip(), 0);
     const struct wrapped_key first = wrapped;
@@ -470,6 +478,7 @@ static void the_settings_choose_exactly_one_token_and_key(void **state)
         {"lib=/nonexistent/hsm.so", 1, ERR_CONFIG, "cannot open shared object"},
     };
 
+    need_helper();
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         assert_int_equal(configure("pkcs11", cases[i].changes, &seal), 0);
         hsm->aes_keys = cases[i].aes_keys;
@@ -493,6 +502,7 @@ static void an_error_of_the_library_names_its_function(void **state)
         "C_GetFunctionList", "C_Initialize",  "C_GetSlotList",      "C_OpenSession", "C_Login",
         "C_FindObjectsInit", "C_FindObjects", "C_FindObjectsFinal", "C_EncryptInit", "C_Encrypt"};
 
+    need_helper();
     for (size_t i = 0; i < ARRAY_LEN(functions); i++) {
         let_fail(functions[i], i ? CKR_DEVICE_ERROR : CKR_HOST_MEMORY);
         assert_fails(ERR_UNAVAILABLE, functions[i]);
@@ -518,6 +528,7 @@ static void an_error_of_the_library_names_its_function(void **state)
 
 static void a_new_helper_makes_good_a_lost_session(void **state)
 {
+    need_helper();
     let_fail("C_Login", CKR_USER_ALREADY_LOGGED_IN);
     assert_int_equal(round_trip(), 0);
     let_fail("C_Encrypt", CRASHES);
@@ -533,6 +544,7 @@ static void a_new_helper_makes_good_a_lost_session(void **state)
 
 static void no_pin_is_sent_that_could_lock_the_token(void **state)
 {
+    need_helper();
     assert_int_equal(round_trip(), 0);
     reload("pin=wrong");
     for (int again = 0; again < 2; again++)
@@ -567,6 +579,7 @@ static void threads_take_turns_at_one_helper(void **state)
     pthread_t thread;
     void *result;
 
+    need_helper();
     assert_int_equal(round_trip(), 0);
     assert_int_equal(pthread_create(&thread, NULL, decrypt_often, &wrapped), 0);
     for (int i = 0; i < 50; i++)
@@ -589,6 +602,7 @@ static void a_seal_does_not_open_the_token_while_another_logs_in(void **state)
     pthread_t thread;
     void *result;
 
+    need_helper();
     assert_int_equal(configure("pkcs11", "key_id=6b", &other), 0);
     let_fail("C_Login", REWRITES_TOKEN);
     assert_int_equal(pthread_create(&thread, NULL, encrypt_once, other), 0);
@@ -609,6 +623,7 @@ static void let_one_helper_end(void)
 
 static void a_late_refusal_counts_for_its_own_pin_only(void **state)
 {
+    need_helper();
     for (int corrected = 0; corrected < 2; corrected++) {
         assert_int_equal(configure("pkcs11", "pin=wrong", &seal), 0);
         hsm->logins = 0;
@@ -624,6 +639,7 @@ static void a_late_refusal_counts_for_its_own_pin_only(void **state)
 
 static void at_most_four_helpers_hang(void **state)
 {
+    need_helper();
     assert_int_equal(round_trip(), 0);
     for (int i = 0; i < 4; i++) {
         let_fail(i ? "C_Login" : "C_Encrypt", HANGS);

@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "base/emulator_testing.h"
 #include "vault/store/resident_testing.h"
 
 #define FILE_BYTES (16 * SPOOL_STEP_BYTES)
@@ -48,6 +49,7 @@ static void dropped_pages_leave_the_process_and_can_be_read_again(void **state)
 {
     const struct slice file = *(struct slice *)*state;
 
+    skip_in_emulator("count of resident pages");
     read_pages(file);
     assert_int_equal(resident_bytes((uintptr_t)file.p), FILE_BYTES);
     for (struct slice rest = file; rest.n;) {

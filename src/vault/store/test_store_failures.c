@@ -3,6 +3,7 @@
 #include <semaphore.h>
 #include <sys/mman.h>
 
+#include "base/emulator_testing.h"
 #include "vault/store/directory_testing.h"
 #include "vault/store/metrics.h"
 #include "vault/store/record.h"
@@ -328,6 +329,7 @@ static void records_are_consumed_only_if_the_log_does_not_need_them(void **state
 {
     static const int responses[] = {0, STORE_LOG_UNUSED, STORE_LOG_STAGED, ERR_NOT_LEADER};
 
+    skip_in_emulator("MADV_REMOVE");
     for (size_t i = 0; i < ARRAY_LEN(responses); i++) {
         const struct slice records = large_records();
         const int staging = responses[i];

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/emulator_testing.h"
 #include "base/file.h"
 #include "vulcand/parent/supervisor.h"
 #include "vulcand/privsep/link.h"
@@ -74,6 +75,7 @@ static void a_child_that_breaks_the_protocol_is_replaced(void **state)
     int n_served = 0, n_replies = 0;
     uv_loop_t loop;
 
+    skip_in_emulator("way to start the program again");
     log_setup(LOG_FATAL, LOG_KV, STDERR_FILENO);
     assert_int_equal(sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, NULL), 0);
     alarm(60);
@@ -121,6 +123,7 @@ static void a_child_that_hangs_while_it_loads_is_killed(void **state)
     int n_served = 0, end = 0;
     uv_loop_t loop;
 
+    skip_in_emulator("way to start the program again");
     alarm(60);
     assert_int_equal(uv_loop_init(&loop), 0);
     assert_int_equal(supervisor_new(&loop, &conf, &s, NULL), 0);
