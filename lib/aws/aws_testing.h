@@ -1,9 +1,16 @@
 /*
  * aws_testing: a client, a stub in the place of AWS, and an environment without the machine's own
- * settings. Included after cmocka.
+ * settings.
  */
 #ifndef AWS_TESTING_H
 #define AWS_TESTING_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
 
 #include "aws/client.h"
 #include "base/file.h"
