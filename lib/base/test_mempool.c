@@ -88,7 +88,8 @@ static void resized_blocks_keep_their_content(void **state)
 static void a_block_given_back_is_the_next_of_its_size(void **state)
 {
 #ifdef __SANITIZE_ADDRESS__
-    skip(); /* nothing is kept */
+    print_message("with a sanitizer, no block is kept\n");
+    skip();
 #endif
     struct mempool *p = mempool_new(100, false);
     void *a = mempool_take(p, 60), *b = mempool_take(p, 64);

@@ -26,10 +26,13 @@
 static void run_in_child(void (*body)(uint32_t), uint32_t argument)
 {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    print_message("with a sanitizer, the sandbox would refuse calls that it needs\n");
     skip();
 #endif
-    if (syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) < 0)
+    if (syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION) < 0) {
+        print_message("this kernel or the emulator has no Landlock\n");
         skip();
+    }
     cleanup_free char *dir = xasprintf("%s/sandbox-XXXXXX", getenv("TMPDIR") ?: "/tmp");
 
     assert_non_null(mkdtemp(dir));

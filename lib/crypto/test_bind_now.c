@@ -72,8 +72,10 @@ static void run(const char *ld_bind_now, const char *mark, char *out, size_t n)
     out[MAX(got, 0)] = 0;
     close(fds[0]);
     assert_int_equal(waitpid(pid, &status, 0), pid);
-    if (WIFEXITED(status) && WEXITSTATUS(status) == EMULATED)
+    if (WIFEXITED(status) && WEXITSTATUS(status) == EMULATED) {
+        print_message("the emulator has no way to start the program again\n");
         skip();
+    }
     assert_int_equal(status, 0);
     char number[16];
     snprintf(number, sizeof number, " %d ", (int)pid);

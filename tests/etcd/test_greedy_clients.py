@@ -20,7 +20,7 @@ from harness.ports import free_ports
 from harness.process import memory_kib
 from harness.wait import PATIENCE_S
 
-pytestmark = [needs_ours, pytest.mark.slow]
+pytestmark = [needs_ours, pytest.mark.slow, pytest.mark.no_sanitizer(reason="AddressSanitizer needs more memory than the cgroup has")]
 SEEDS = os.environ.get("GREEDY_SEEDS", "1 5+tls 9 11+users 12 16+users+tls 23 9+v2 107+v2").split()
 SECONDS = 5
 
@@ -91,8 +91,6 @@ def test_greedy_clients_end_no_member_and_fail_no_modest_request(cgroup, new_ser
         server.args += ["--auto-tls", f"--listen-client-urls={server.url},{url}"]
     if "v2" in options:
         server.args += ["--enable-v2"]
-    if b"libasan" in pathlib.Path(server.binary).read_bytes():
-        pytest.skip("AddressSanitizer needs more memory than this.")
     command = server.command()
     server.command = lambda: ["sh", "-c", f'echo 0 >{cgroup}/cgroup.procs && exec "$@"', "sh", *command]
     server.start()

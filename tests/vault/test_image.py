@@ -8,7 +8,7 @@ import pytest
 from harness.own_images import build_images
 from harness.rkt import Rkt, rkt_binary, why_no_pods
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.no_sanitizer(reason="images are made of a build without sanitizers")]
 SERVE = """export VAULT_ADDR=http://127.0.0.1:8200
 docker-entrypoint.sh server $FLAGS >/tmp/log 2>&1 &
 until grep -q "$READY" /tmp/log; do kill -0 $! || { cat /tmp/log; exit 1; }; sleep 0.1; done

@@ -144,8 +144,10 @@ static void history_that_nobody_reads_does_not_stay_resident(void **state)
     }
     long kb = resident_kb(s.path);
     store_free(&s);
-    if (kb <= 0)
-        skip(); /* an emulator */
+    if (kb <= 0) {
+        print_message("the emulator has no count of resident pages\n");
+        skip();
+    }
     assert_uint_in_range(kb, 1, 10000);
 }
 
@@ -166,8 +168,10 @@ static void deleting_the_journal_does_not_map_the_history_around_it(void **state
     }
     const long kb = resident_kb(s.path), file_kb = (long)(db_size(s.db) >> 10);
     store_free(&s);
-    if (kb <= 0)
-        skip(); /* An emulator does not report it. */
+    if (kb <= 0) {
+        print_message("the emulator has no count of resident pages\n");
+        skip();
+    }
     assert_uint_in_range(kb, 1, file_kb / 2);
 }
 

@@ -119,7 +119,8 @@ static void a_sealed_server_holds_no_key(void **state)
     struct needle n[3];
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-    skip(); /* their shadow is larger than can be read */
+    print_message("with a sanitizer, the memory is too large to be read\n");
+    skip();
 #endif
     init_and_unseal(f);
     find_keys(f, n);

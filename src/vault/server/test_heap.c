@@ -53,8 +53,11 @@ static void locked_free_pages_of_every_arena_go_back(void **state)
 {
     pthread_t threads[THREADS];
 
-    if (!can_discard())
+    if (!can_discard()) {
+        print_message(
+            "with a sanitizer, or if the kernel or the emulator has no way, no page goes back\n");
         skip();
+    }
     mallopt(M_PERTURB, 0); /* meson has free() write to all it gets */
     heap_setup();
     pthread_barrier_init(&all_have_an_arena, NULL, THREADS);

@@ -189,8 +189,10 @@ static void a_unit_that_forbids_the_call_seccomp_does_not_prevent_it(void **stat
             _exit(confine() == 0 && makes_socket() < 0 ? FORBIDDEN : WORKED);
         const int outcome = process_exit_code(process_wait(pid));
 
-        if (outcome == NO_SECCOMP)
-            skip(); /* An emulator has no seccomp. */
+        if (outcome == NO_SECCOMP) {
+            print_message("the emulator has no seccomp\n");
+            skip();
+        }
         assert_int_equal(outcome, FORBIDDEN);
     }
 }
@@ -242,10 +244,13 @@ static void a_confined_process_reaches_nothing_but_its_descriptors(void **state)
     cleanup_close int listener = socket(AF_INET, SOCK_STREAM, 0);
 
 #if defined __SANITIZE_ADDRESS__ || defined __SANITIZE_THREAD__
-    skip(); /* A sanitizer needs a wider filter. */
+    print_message("with a sanitizer, the filter has to be wider\n");
+    skip();
 #endif
-    if (run(starts_thread, true) == NO_SECCOMP)
-        skip(); /* An emulator has no seccomp. */
+    if (run(starts_thread, true) == NO_SECCOMP) {
+        print_message("the emulator has no seccomp\n");
+        skip();
+    }
     assert(listener >= 0);
     server.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     assert_int_equal(bind(listener, (struct sockaddr *)&server, sizeof server), 0);
