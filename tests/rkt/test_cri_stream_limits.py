@@ -225,10 +225,14 @@ def test_a_child_that_a_failed_command_leaves_behind_is_not_waited_for(node):
 def test_a_connection_that_takes_no_input_is_reset(node, client, listener):
     with forward(client, listener, "deaf") as deaf, forward(client, listener, "other") as other:
         flood(node, client, "deaf")
+
+        def talk():  # That it talks does not help the others.
+            deaf.sendall(b"hello")
+            node.cri.skip(20)
+
+        # The server closes a socket with unsent data. The kernel's reset then takes real time, which no skip shortens.
         with pytest.raises(ConnectionError):
-            for _ in range(20):  # That it talks does not help the others.
-                deaf.sendall(b"hello")
-                node.cri.skip(20)
+            until(talk)
         assert b"takes no input" in client.read("deaf-error")
         client.send("other", b"!")
         assert other.recv(1) == b"!"
