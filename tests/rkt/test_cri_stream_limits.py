@@ -225,14 +225,12 @@ def test_a_child_that_a_failed_command_leaves_behind_is_not_waited_for(node):
 def test_a_connection_that_takes_no_input_is_reset(node, client, listener):
     with forward(client, listener, "deaf") as deaf, forward(client, listener, "other") as other:
         flood(node, client, "deaf")
-
-        def talk():  # That it talks does not help the others.
-            deaf.sendall(b"hello")
-            node.cri.skip(20)
-
-        # The server closes a socket with unsent data. The kernel's reset then takes real time, which no skip shortens.
         with pytest.raises(ConnectionError):
-            until(talk)
+            for _ in range(20):  # That it talks does not help the others.
+                deaf.sendall(b"hello")
+                node.cri.skip(20)
+            # The kernel may report the closed connection a little later, and moving the server's clock does not hasten that.
+            until(lambda: deaf.sendall(b"hello"))
         assert b"takes no input" in client.read("deaf-error")
         client.send("other", b"!")
         assert other.recv(1) == b"!"
