@@ -133,6 +133,7 @@ int supervisor_set_up(const struct inside *p, struct err *e)
 struct crew {             /* the apps, as their supervisor knows them */
     pid_t *pids;          /* 0: ended */
     uint64_t *kill_at_ns; /* When each app is killed, or NEVER. It counts only while stopping. */
+    bool *killed;         /* Whether each app has been killed at its time limit. */
     size_t n, left;
     bool stopping; /* The apps have been sent their stop signals. */
 };
@@ -218,13 +219,14 @@ static void take_timeout(const struct inside *p, struct crew *c)
             c->kill_at_ns[i] = deadline_ns(timeout_ns);
 }
 
-/* Kills the apps whose time is up. Returns the nanoseconds until the next one's is, or NEVER. */
+/* Kills the apps whose time is up. Returns the nanoseconds until the next one's is, or NEVER. Each
+ * is reported only once, because the host of a virtual machine refuses a repeated report. */
 static uint64_t kill_overdue(const struct inside *p, struct crew *c)
 {
     uint64_t now = clock_mono_ns(&clock_system), next = NEVER;
 
     for (size_t i = 0; i < c->n; i++) {
-        if (c->pids[i] == 0 || c->kill_at_ns[i] == NEVER)
+        if (c->pids[i] == 0 || c->killed[i] || c->kill_at_ns[i] == NEVER)
             continue;
         if (c->kill_at_ns[i] > now) {
             next = MIN(next, c->kill_at_ns[i] - now);
@@ -232,7 +234,7 @@ static uint64_t kill_overdue(const struct inside *p, struct crew *c)
         }
         tell(p, EVENT_OVERDUE, i, 0, 0);
         kill(c->pids[i], SIGKILL);
-        c->kill_at_ns[i] = NEVER;
+        c->killed[i] = true;
     }
     return next;
 }
@@ -307,7 +309,8 @@ noreturn void supervisor_main(const struct inside *shared)
     failpoint_role("supervisor");
     struct crew c = {.n = p.plan.n,
                      .pids = xcalloc(p.plan.n, sizeof(pid_t)),
-                     .kill_at_ns = xcalloc(p.plan.n, sizeof(uint64_t))};
+                     .kill_at_ns = xcalloc(p.plan.n, sizeof(uint64_t)),
+                     .killed = xcalloc(p.plan.n, sizeof(bool))};
     sigset_t signals;
 
     p.supervisor = getpid();
