@@ -175,7 +175,10 @@ static int check_pods_reach(struct fleet *f, void *ctx, struct err *e)
         const bool fails =
             before->reports ? has_worked && probe->state != PROBE_OK : probe->state == PROBE_FAILED;
         if (fails)
-            return err_say(e, ERR_UNAVAILABLE, "the pods of %s no longer reach the others: %s",
+            return err_say(e, ERR_UNAVAILABLE,
+                           probe->state == PROBE_FAILED
+                               ? "the pods of %s no longer reach the others: %s"
+                               : "cannot tell whether the pods of %s still reach the others: %s",
                            now[i].machine->name, now[i].failure ?: probe->why ?: "no probe has run");
     }
     return 0;

@@ -187,13 +187,14 @@ enum probe_state probe_connect_to_pod(struct fleet *f, const char *address, uint
 }
 
 /* Connects to a peer's probe pod. A peer without rkt has none, and neither has one of release
- * 0.3. */
-static enum probe_state try_peer(struct fleet *f, const struct machine *m, uint64_t deadline_ns,
-                                 struct err *e)
+ * 0.3. A third of the time is left for the connection, and another for the next peer if there is
+ * one. */
+static enum probe_state try_peer(struct fleet *f, const struct machine *m, bool is_last,
+                                 uint64_t deadline_ns, struct err *e)
 {
+    const unsigned timeout_ms = probe_left_ms(deadline_ns) / 3 * (is_last ? 2 : 1) + 1;
     struct json *pod = NULL;
-    const int r =
-        api_call(f, m, "/v1/probe-pod", NULL, probe_left_ms(deadline_ns) / 3 + 1, &pod, e);
+    const int r = api_call(f, m, "/v1/probe-pod", NULL, timeout_ms, &pod, e);
 
     if (r < 0)
         return r == ERR_UNIMPLEMENTED ? PROBE_NONE : PROBE_UNKNOWN;
@@ -221,10 +222,11 @@ enum probe_state probe_packet(struct fleet *f, uint64_t deadline_ns, struct err 
         probe_connect_to_pod(f, last, deadline_ns, e) == PROBE_OK)
         return PROBE_OK;
     (void)fleet_remove_file(PEER_FILE, e);
-    for (size_t i = 1; i < f->roster.n && i <= PEERS_MAX; i++) {
+    const size_t end = MIN(f->roster.n, (size_t)PEERS_MAX + 1);
+    for (size_t i = 1; i < end; i++) {
         const struct machine *m = &f->roster.machines[(first + i) % f->roster.n];
         struct err why = {0};
-        const enum probe_state state = try_peer(f, m, deadline_ns, &why);
+        const enum probe_state state = try_peer(f, m, i + 1 == end, deadline_ns, &why);
         if (state == PROBE_OK)
             return state;
         if (state != PROBE_NONE && worst != PROBE_FAILED) {
