@@ -251,6 +251,9 @@ def test_a_reboot_waits_for_what_served_and_not_for_what_was_broken(fleet):
     w.until("stead ready 2>&1 | grep 'waiting for the application web.service, which does not listen'")
     assert "web.service" in refusal(a, "stead upgrade --skip a --timeout 2s")
     w.sh("touch /run/gate/open; stead ready --wait 1m; busybox nslookup -type=a web.skydns.local 127.0.0.1")
+    # Once the record is damaged, nobody knows that the other one was broken before the reboot too.
+    w.sh("flock /run/stead-fleet/apps.lock truncate -s 0 /var/lib/stead-fleet/apps.json")
+    assert "waiting for the application broken.service" in refusal(w, "stead ready")
 
 
 def test_a_pod_that_the_balancer_cannot_reach_degrades_the_fleet_and_holds_its_machine(fleet):

@@ -167,3 +167,12 @@ struct json *app_await(struct arena *a, struct app_list *list, bool complete,
     }
     return next;
 }
+
+struct json *app_assume_served(struct arena *a, const struct app_list *list)
+{
+    struct json *served = json_obj(a);
+
+    for (size_t i = 0; i < list->n; i++)
+        json_set_cstr(served, list->v[i].name, json_cstr(a, "unknown"));
+    return served;
+}

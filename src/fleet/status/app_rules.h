@@ -46,5 +46,8 @@ void app_add_unscheduled(struct arena *a, struct app_list *list, const struct js
  */
 struct json *app_await(struct arena *a, struct app_list *list, bool complete,
                        const struct json *served, const char *epoch);
+/* Returns the `served` that replaces a damaged one. It says that every application of the list has
+ * served before a restart, so that none that the restart has broken is passed over. */
+struct json *app_assume_served(struct arena *a, const struct app_list *list);
 
 #endif

@@ -65,13 +65,16 @@ void apps_observe(struct fleet *f, bool ask_kubernetes, struct facts *facts)
     if (f->stage != STAGE_MEMBER)
         return;
     cleanup_close int lock = fleet_lock("apps", 0, &e);
-    if (fleet_read_file(f, APPS_FILE, &text, NULL) < 0 ||
-        json_parse_object(&f->a, slice_str(text), &served, NULL) < 0)
+    const int unread = fleet_read_file(f, APPS_FILE, &text, NULL)
+                           ?: json_parse_object(&f->a, slice_str(text), &served, NULL);
+    if (unread < 0)
         served = NULL;
     int r = apps_list_units(f, served, &list, &e);
     if (r == 0 && settings_have_kubernetes(&f->roster.settings))
         r = ask_kubernetes ? list_pods(f, &list, &e)
                            : err_say(&e, ERR_UNAVAILABLE, "Kubernetes was not asked");
+    if (unread < 0 && unread != -ENOENT)
+        served = app_assume_served(&f->a, &list);
     served = app_await(&f->a, &list, r == 0, served, list.n || r < 0 ? service_epoch(f) : "");
     json_sort(served);
     /* A failed write is ignored. A full disk is reported separately, and the update daemon, whose
