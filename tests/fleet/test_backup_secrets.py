@@ -1,4 +1,5 @@
-"""`stead backup` on a server that has missed a change of a secret setting. The server exists only as files, an etcd and a mock of vault."""
+"""Backups and the webhook on a server that has missed a change of a secret setting, or lost a record. The server exists only as files, an
+etcd and a mock of vault."""
 import json
 import os
 import types
@@ -110,3 +111,27 @@ def test_a_command_that_was_unset_gets_no_backup_and_missing_credentials_are_not
     site.configure({"all": store, "secrets": {"backup-s3-credentials": "2"}}, OLD_COPY)
     error = site.back_up("--without-quorum", status=1)["error"]
     assert site.receivers() == [] and "no current copy of backup-s3-credentials" in error
+
+
+@pytest.mark.parametrize("record", [None, "", "{}"], ids=["no file", "emptied", "no checked file"])
+def test_the_oldest_backup_stays_while_none_is_known_to_be_complete(site, record):
+    site.configure({}, None)
+    directory = site.dir / "run/backups"
+    directory.mkdir()
+    oldest, newer = (directory / f"stead-1-a-2020010{day}T000000Z.tar" for day in (1, 2))
+    for path in oldest, newer, directory / "notes":
+        path.touch()
+    if record is not None:
+        (site.state / "backup.json").write_text(record)
+    made = os.path.basename(site.back_up("--keep=1", status=0)["file"])
+    assert sorted(os.listdir(directory)) == ["notes", oldest.name, made]
+
+
+@pytest.mark.parametrize("secrets, status, messages", [({"webhook": "1"}, 0, 1), ({"webhook": "2"}, 1, 0), ({}, 0, 0)],
+                         ids=["current", "changed", "unset"])
+def test_only_the_current_webhook_is_called(site, secrets, status, messages):
+    with Web({"/old": b""}) as receiver:
+        site.configure({"secrets": secrets}, {"webhook": f"{receiver.url}/old", "webhook.version": "1"})
+        (site.dir / "run/stead-fleet").mkdir()
+        site.run("webhook", status=status)
+        assert len(receiver.requests) == messages

@@ -347,7 +347,8 @@ static int by_name(const struct dirent **a, const struct dirent **b)
 }
 
 /* Prunes old backups. Only files with older names than the new backup count, so a clock that was
- * once ahead does not cost the current backups. The file `spared` stays in any case. */
+ * once ahead does not cost the current backups. The file `spared` stays in any case. If it is "",
+ * the oldest backup stays, because a lost record may have named that one. */
 static int remove_old(struct fleet *f, const struct backup *b, const char *spared, struct err *e)
 {
     const char *pattern = text_fmt(&f->a, "%s-" TIME_GLOB ARCHIVE_SUFFIX_GLOB, b->prefix);
@@ -357,6 +358,9 @@ static int remove_old(struct fleet *f, const struct backup *b, const char *spare
 
     if (n < 0)
         return err_set(e, -errno, "list %s", b->dir);
+    for (int i = 0; i < n && !*spared; i++)
+        if (fnmatch(pattern, entries[i]->d_name, FNM_EXTMATCH) == 0)
+            spared = text_fmt(&f->a, "%s/%s", b->dir, entries[i]->d_name);
     while (n--) {
         cleanup_free struct dirent *entry = entries[n];
         const char *path = text_fmt(&f->a, "%s/%s", b->dir, entry->d_name);

@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/version.h"
+#include "fleet/config/store.h"
 #include "fleet/monitor/alert.h"
 #include "fleet/status/status_look.h"
 #include "http-client/http.h"
@@ -162,7 +163,7 @@ int webhook_run(struct fleet *f, struct err *e)
 {
     struct alert own = load(&f->a, RECORD_FILE);
     const char *url;
-    int r = fleet_get_secret(f, WEBHOOK_SETTING, &url, e);
+    int r = config_current_secret(f, WEBHOOK_SETTING, &url, e);
 
     if (r < 0 || !*url)
         return r;
