@@ -40,7 +40,8 @@ def test_pods_keep_running_through_the_switch_and_a_blocked_port_undoes_it():
     with Machines() as machines:
         a, w, neighbour = machines.boot_all("a", "w", "neighbour", servers=False)
         add_web_image(w)
-        a, w = (boot_as_guest(machine, neighbour) for machine in (a, w))
+        a, w = (boot_as_guest(machine, neighbour, slow_clock=True) for machine in (a, w))
+        w.sh(f"date --set=@{a.sh('date +%s.%N')}")  # The machine that booted first has fallen further behind.
         Fleet(a, "--services flannel --close-firewall").join("worker", w)
         w.sh("head -c 200000 /dev/zero >/opt/large; systemd-run stead rkt run --net=pods "
              "--volume=v,kind=host,source=/opt --mount=volume=v,target=/www/opt example.com/web")

@@ -41,10 +41,12 @@ QEMU = """
 systemd-run --unit=qemu --working-directory=/srv qemu-system-x86_64 -nodefaults -display none -no-reboot -serial file:console \
     -machine q35,sata=off,memory-backend=m -object memory-backend-memfd,id=m,size=2G,share=on -m 2G -accel tcg -cpu qemu64,+rdrand,-svm \
     -kernel vmlinuz -initrd initrd.cpio -drive if=virtio,format=raw,cache=unsafe,file=disk \
-    -append 'console=ttyS0 quiet panic=-1 norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 no_timer_check tsc=reliable' \
+    -append 'console=ttyS0 quiet panic=-1 norandmaps mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 no_timer_check tsc=reliable {}' \
     -chardev socket,id=usr,path=usr.sock -device vhost-user-fs-pci,chardev=usr,tag=usr \
     -netdev tap,id=net,ifname=tap,script=no,downscript=no -device virtio-net-pci,netdev=net,mac=52:54:00:00:00:{:02x},romfile=
 """
+# The kernel is told that its processor has 8 GHz, which is two to four times the truth. Its clock runs slower by that factor.
+SLOW_CLOCK = "tsc_early_khz=8000000"
 
 
 class Guest(Machine):
@@ -58,7 +60,9 @@ class Guest(Machine):
         return self.neighbour.run("ssh", self.address, shlex.join(map(str, words)), **kw)
 
 
-def boot_as_guest(machine: Machine, neighbour: Machine) -> Guest:
+def boot_as_guest(machine: Machine, neighbour: Machine, slow_clock: bool = False) -> Guest:
+    """A fleet's server needs the slow clock. One `stead status` takes up to nine seconds of its emulated processor, which is more than
+    the probes may take. All machines of its fleet then need that clock."""
     image, srv, disk = pathlib.Path(kernel()), machine.root / "srv", machine.root.with_name("disk")
     version = image.name.removeprefix("vmlinuz-")
     modules = next(path for lib in ("lib", "usr/lib") if (path := image.parents[1] / lib / "modules" / version).exists())
@@ -72,7 +76,7 @@ def boot_as_guest(machine: Machine, neighbour: Machine) -> Guest:
     (srv / "init").write_text(INIT.format(machine.address))
     machine.sh(START)
     machine.until("test -S /srv/usr.sock")
-    machine.sh(QEMU.format(int(machine.address.split(".")[-1])))
+    machine.sh(QEMU.format(SLOW_CLOCK if slow_clock else "", int(machine.address.split(".")[-1])))
     try:
         neighbour.until(f"ssh -o ConnectionAttempts=60 {machine.address} systemctl is-active multi-user.target")
     finally:
