@@ -74,6 +74,8 @@ def a_pod_takes_all_memory(a: Machine, w: Machine) -> None:
 
 def a_pod_takes_all_disk(a: Machine, w: Machine) -> None:
     start(a, hog="10Mi")
+    # The emulated machine writes as little as 10 MB a second, so most of its disk is filled at once.
+    w.sh("fallocate -l $(($(df -m --output=avail / | tail -n 1) - 1600))M /filler")
     with unharmed(a, w):
         assert inside(a, "db", "(for i in $(busybox seq 120); do busybox head -c 1000000 /dev/zero; sleep 1; done >/v/rows 2>&1 &)").returncode == 0
         assert inside(a, "hog", "exec busybox dd if=/dev/zero of=/v/zeros bs=1M").returncode == 137
