@@ -111,7 +111,7 @@ int fleet_remove_file(const char *path, struct err *e)
     return unlink(path) < 0 && errno != ENOENT ? err_set(e, -errno, "remove %s", path) : 0;
 }
 
-static int read_json(struct fleet *f, const char *path, struct json **ret, struct err *e)
+int fleet_read_json(struct fleet *f, const char *path, struct json **ret, struct err *e)
 {
     const char *text;
     const int r = fleet_read_file(f, path, &text, e);
@@ -120,6 +120,9 @@ static int read_json(struct fleet *f, const char *path, struct json **ret, struc
         return err_say(e, r, "only root can read %s", path);
     if (r < 0)
         return r;
+    /* json_parse_object would take such a file for an empty object. */
+    if (!slice_trim(slice_str(text), " \t\r\n").n)
+        return err_say(e, ERR_MALFORMED, "%s is empty", path);
     return json_parse_object(&f->a, slice_str(text), ret, e) < 0
                ? err_wrap(e, ERR_MALFORMED, "%s", path)
                : 0;
@@ -137,7 +140,7 @@ static int write_json(struct fleet *f, const char *path, const struct json *obj,
 int fleet_load(struct fleet *f, struct err *e)
 {
     struct json *state, *roster;
-    int r = read_json(f, STATE_FILE, &state, e);
+    int r = fleet_read_json(f, STATE_FILE, &state, e);
 
     f->stage = STAGE_NONE;
     if (r < 0)
@@ -153,7 +156,7 @@ int fleet_load(struct fleet *f, struct err *e)
     f->etcd_dir = text_member(&f->a, state, "etcd_dir");
     f->vault_dir = text_member(&f->a, state, "vault_dir");
     f->kubernetes_dir = text_member(&f->a, state, "kubernetes_dir");
-    r = read_json(f, ROSTER_FILE, &roster, e);
+    r = fleet_read_json(f, ROSTER_FILE, &roster, e);
     if (r == 0 && roster_read(&f->a, roster, &f->roster, e) < 0)
         return err_wrap(e, ERR_MALFORMED, ROSTER_FILE);
     return r;
@@ -237,7 +240,7 @@ int fleet_save_roster(struct fleet *f, struct err *e)
 int fleet_get_secret(struct fleet *f, const char *key, const char **ret, struct err *e)
 {
     struct json *secrets = NULL;
-    const int r = read_json(f, SECRETS_FILE, &secrets, e);
+    const int r = fleet_read_json(f, SECRETS_FILE, &secrets, e);
 
     *ret = text_member(&f->a, r == 0 ? secrets : NULL, key);
     return r == -ENOENT ? 0 : r;

@@ -77,6 +77,9 @@ void fleet_unlock_shared(const int *lock);
 /* Reads a text of up to RESPONSE_MAX bytes into the arena. Returns 0, a negated errno, or
  * ERR_MALFORMED if it has a NUL. */
 int fleet_read_file(struct fleet *f, const char *path, const char **ret, struct err *e);
+/* Reads a file with one JSON object into the arena. Returns 0, a negated errno, or ERR_MALFORMED if
+ * the file is damaged or empty. */
+int fleet_read_json(struct fleet *f, const char *path, struct json **ret, struct err *e);
 /* Reads a JSON file whose loss does no harm. Returns its object, or an empty one if it cannot be
  * read. */
 struct json *fleet_read_record(struct fleet *f, const char *path);

@@ -90,7 +90,9 @@ def test_a_machine_is_not_ready_until_it_is_as_well_as_before_its_restart(fleet,
         assert complaint in refusal(w, "stead ready")
         w.sh("stead ready --before-restart; systemctl restart stead-skydns")
         assert complaint in refusal(w, "stead ready"), "a second restart must not hide it"
-        w.sh("cd /var/lib/stead-fleet; cp baseline.json ports.json /root; stead ready --accept; cp /root/{baseline,ports}.json .")
+        w.sh("cd /var/lib/stead-fleet; cp baseline.json ports.json /root; : >baseline.json")
+        assert "baseline.json is damaged" in refusal(w, "stead ready")
+        w.sh("cd /var/lib/stead-fleet; stead ready --accept; cp /root/{baseline,ports}.json .")
         assert complaint in refusal(w, "stead ready")
     finally:
         w.sh("nft delete table inet t")

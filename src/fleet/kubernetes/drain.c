@@ -357,14 +357,12 @@ int drain_check_ended(struct fleet *f, struct err *e)
 {
     struct json *owners = NULL;
     int64_t before = 0, ready = 0, wanted = 0;
-    const char *text;
 
     if (access(CORDONED_FILE, F_OK) == 0)
         return err_say(e, ERR_UNAVAILABLE, "its Node is still cordoned after a drain");
-    int r = fleet_read_file(f, OWNERS_FILE, &text, e)
-                ?: json_parse_object(&f->a, slice_str(text), &owners, e);
+    int r = fleet_read_json(f, OWNERS_FILE, &owners, e);
     if (r < 0)
-        return r == -ENOENT ? 0 : err_wrap(e, r, OWNERS_FILE);
+        return r == -ENOENT ? 0 : r;
     json_each (owner, owners) {
         r = r ?: count_replicas(f, text_copy(&f->a, owner->key), &ready, &wanted, e);
         if (r == 0 && json_to_i64(owner, &before) == 0 && ready < MIN(before, wanted))

@@ -60,13 +60,11 @@ void apps_observe(struct fleet *f, bool ask_kubernetes, struct facts *facts)
     struct app_list list = {0};
     struct json *served = NULL;
     struct err e = {0};
-    const char *text;
 
     if (f->stage != STAGE_MEMBER)
         return;
     cleanup_close int lock = fleet_lock("apps", 0, &e);
-    const int unread = fleet_read_file(f, APPS_FILE, &text, NULL)
-                           ?: json_parse_object(&f->a, slice_str(text), &served, NULL);
+    const int unread = fleet_read_json(f, APPS_FILE, &served, &e);
     if (unread < 0)
         served = NULL;
     int r = apps_list_units(f, served, &list, &e);

@@ -29,13 +29,12 @@ int baseline_check(struct fleet *f, struct err *e)
 {
     const struct machine_report *report = NULL;
     struct json *baseline = NULL;
-    const char *text;
-    const int r = fleet_read_file(f, BASELINE_FILE, &text, e);
+    const int r = fleet_read_json(f, BASELINE_FILE, &baseline, e);
 
+    if (r == ERR_MALFORMED)
+        return err_say(e, r, BASELINE_FILE " is damaged. " TO_ACCEPT);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
-    if (json_parse_object(&f->a, slice_str(text), &baseline, e) < 0)
-        return err_say(e, ERR_MALFORMED, BASELINE_FILE " is damaged. " TO_ACCEPT);
     if (slice_eq_str(json_get_str(baseline, "epoch"), service_epoch(f)))
         return 0;
     if (report_ask(f, &f->self, REPORT_IN_TURN, &report, e) < 0)

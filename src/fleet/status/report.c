@@ -353,12 +353,11 @@ struct json *report_last_backup(struct fleet *f)
 {
     struct json *backup = NULL;
     struct err e = {0};
-    const char *text;
-    const int r = fleet_read_file(f, STATE_DIR "/backup.json", &text, &e);
+    const int r = fleet_read_json(f, BACKUP_RECORD_FILE, &backup, &e);
 
-    if (r == -ENOENT || (r == 0 && json_parse_object(&f->a, slice_str(text), &backup, &e) == 0))
+    if (r == 0 || r == -ENOENT)
         return backup;
-    backup = text_object(&f->a, "error", text_fmt(&f->a, "backup.json: %s", e.msg), NULL);
+    backup = text_object(&f->a, "error", text_fmt(&f->a, "%s", e.msg), NULL);
     json_set_cstr(backup, "failed_s", json_i64(&f->a, fleet_now_s()));
     return backup;
 }
