@@ -268,13 +268,13 @@ def test_new_firmware_gets_one_boot_of_the_same_program(m: Machine) -> None:
     assert not m.opens() and "counter has revoked" in m.console
 
 
-@pytest.mark.parametrize("ending", ["cancel", "time", "damaged record"])
+@pytest.mark.parametrize("ending", ["cancel", "time", "damaged record", "emptied record"])
 def test_the_wait_for_new_firmware_ends(m: Machine, ending: str) -> None:
     m.update("expect", "--new-firmware", "--within", "3s" if ending == "time" else "1h")
     if ending == "cancel":
         m.update("expect", "--cancel")
-    if ending == "damaged record":
-        (m.top / "lib/stead-update/sealing.json").write_text("{")
+    if ending.endswith("record"):
+        (m.top / "lib/stead-update/sealing.json").write_text("{" if ending == "damaged record" else "")
     until(lambda: m.run("keep").returncode == 0 and not m.warning())
     assert not m.opens(version=b"2", more_keys=b"DMA") and m.opens(version=b"1", more_keys=b"")
 

@@ -55,14 +55,11 @@ static int read_record(struct fleet *f, const struct updater_paths *paths, struc
 {
     struct disk_target *installed = &ret->installed;
     struct json *obj = NULL;
-    const char *text;
-    const int r = fleet_read_file(f, record_path(f, paths), &text, e);
+    const int r = fleet_read_json(f, record_path(f, paths), &obj, e);
 
     *ret = (struct record){r == -ENOENT ? "" : UNFINISHED};
     if (r < 0)
         return r == -ENOENT || r == ERR_MALFORMED ? 0 : r;
-    if (json_parse_object(&f->a, slice_str(text), &obj, NULL) < 0)
-        return 0;
     ret->sealed = text_member(&f->a, obj, "sealed");
     ret->counter = json_get_i64(obj, "counter", 0);
     ret->n_planned = json_get_i64(obj, "planned", 0);
