@@ -155,7 +155,6 @@ class Rkt:
             info = pod / "appsinfo" / name
             info.mkdir(parents=True)
             (info / "treeStoreID").write_text(self.tree + "\n")
-            (info / "seccomp").touch()
             app = {"user": "0", "group": "0", "environment": [{"name": "PATH", "value": DEFAULT_PATH}], **app}
             image = {"name": "example.com/busybox", "id": "sha512-" + "0" * 64,
                      "labels": [{"name": "version", "value": "1.0"}]}

@@ -443,9 +443,10 @@ def test_an_old_kernel_is_named(pods):
     assert f"pods need Linux 5.12 or later, with its call mount_setattr; this is {os.uname().release}" in result.stderr
 
 
-def test_a_broken_filter_is_no_pod(pods):
+@pytest.mark.parametrize("end", [-3, 0], ids=["cut", "emptied"])
+def test_a_broken_filter_is_no_pod(pods, end):
     pod = pods.make(["true"])
-    (pod.dir / "appsinfo/app/seccomp").write_bytes(refuse_mkdir()[:-3])
+    (pod.dir / "appsinfo/app/seccomp").write_bytes(refuse_mkdir()[:end])
     result = pod.run()
     assert result.returncode == 254 and "seccomp filter" in result.stderr
 

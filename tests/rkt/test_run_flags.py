@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 
 import pytest
@@ -293,6 +294,34 @@ def test_others_than_root_are_told(rkt):
                     for words in (["run", "x"], ["list"]))
     assert (run.returncode, run.stderr) == (254, "run: cannot run as unprivileged user: run it as root, or with sudo\n")
     assert listing.returncode == 254 and "sudo" in listing.stderr
+
+
+def test_an_emptied_cache_of_filters_is_made_again(rkt, run, image):
+    words = (image(), "--seccomp=mode=remove,errno=EPERM,mkdir", "--", "mkdir", "/x")
+    assert "not permitted" in run(*words, status=1)
+    cached, = (rkt.data / "cache/seccomp").iterdir()
+    cached.write_text("")
+    assert "not permitted" in run(*words, status=1)
+
+
+@pytest.mark.parametrize("name", ["engine", "private-users-prepared"])
+def test_an_emptied_file_does_not_take_a_pods_isolation_away(rkt, image, name):
+    uuid = rkt("prepare", LOOSE, "--private-users", image()).out.strip()
+    (rkt.data / "pods/prepared" / uuid / name).write_text("")
+    assert f"{name} is empty" in rkt("run-prepared", "--net=none", uuid, status=254).err
+    rkt("rm", uuid)
+
+
+@pytest.mark.skipif(not shutil.which("strace"), reason="strace is not installed")
+@pytest.mark.parametrize("directory", ["pods/prepared", "cas/image"])
+def test_a_directory_that_cannot_be_listed_costs_no_image(rkt, image, directory):
+    rkt("prepare", LOOSE, image())
+    def stored():
+        return sorted(rkt.data.glob("cas/tree/*")) + sorted(rkt.data.glob("cas/blob/*/*"))
+    before = stored()
+    strace = ["strace", "-fo/dev/null", "-P", rkt.data / directory, "-e", "trace=getdents64", "-e", "inject=getdents64:error=EIO"]
+    done = subprocess.run([*strace, *rkt.argv("image", "gc")], capture_output=True, text=True)
+    assert before and stored() == before and done.returncode != 0 and "nput/output error" in done.stderr, done.stderr
 
 
 def test_no_two_pods_have_the_same_private_users(rkt, image):

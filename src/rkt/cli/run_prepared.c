@@ -66,13 +66,30 @@ static void add_net(struct words *w, char **nets)
 }
 
 /* "SHIFT:COUNT", which `prepare --private-users` chose. */
-static void add_users(struct words *w, const struct pod *p)
+static int add_users(struct words *w, const struct pod *p, struct err *e)
 {
     cleanup_buf struct buf text;
 
     buf_init(&text, 64);
-    if (file_read(p->fd, "private-users-prepared", &text) == 0 && text.n)
-        add(w, "--private-users=%.*s", (int)strcspn(buf_cstr(&text), "\n"), buf_cstr(&text));
+    const int r = file_read(p->fd, "private-users-prepared", &text);
+    if (r < 0)
+        return r == -ENOENT ? 0 : err_set(e, r, "read the pod's private-users-prepared");
+    add(w, "--private-users=%.*s", (int)strcspn(buf_cstr(&text), "\n"), buf_cstr(&text));
+    return 0;
+}
+
+/* A pod without these files shares the host's kernel or users. An empty one is damaged, and must
+ * not count as missing. */
+static int check_isolation_files(const struct pod *p, struct err *e)
+{
+    static const char *const names[] = {"engine", "private-users-prepared"};
+    struct stat st;
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (fstatat(p->fd, names[i], &st, 0) == 0 && st.st_size == 0)
+            return err_say(e, ERR_DATA_DAMAGED, "%s/%s is empty: prepare the pod again", p->path,
+                           names[i]);
+    return 0;
 }
 
 /* 32 hex digits, by which the metadata service knows the pod. */
@@ -110,7 +127,6 @@ static void add_flags(struct words *w, const struct rkt *r, const struct run_pre
     }
     if (f->ipc)
         add_value(w, "--ipc", ipc_choices[f->ipc]);
-    add_users(w, p);
     if (strcmp(r->local_config, "/etc/rkt") != 0)
         add_value(w, "--local-config", r->local_config);
     add_if(w, f->best_effort_limits, "--best-effort-limits");
@@ -186,7 +202,7 @@ static int start(const struct rkt *r, const struct run_prepared_flags *f, struct
     cleanup_engine struct engine g = {0};
     struct words w = {0};
 
-    int rc = engine_find(r, p, &g, e);
+    int rc = check_isolation_files(p, e) ?: engine_find(r, p, &g, e);
     if (rc == 0)
         rc = names_write(p, dns, f->hostname, e);
     if (rc < 0)
@@ -194,7 +210,9 @@ static int start(const struct rkt *r, const struct run_prepared_flags *f, struct
     add(&w, "rkt-stage1");
     add(&w, "%s", g.run);
     add_flags(&w, r, f, p, dns);
-    rc = f->mds_register ? add_token(&w, r, p, e) : 0;
+    rc = add_users(&w, p, e);
+    if (rc == 0 && f->mds_register)
+        rc = add_token(&w, r, p, e);
     if (rc == 0 && has_own_network(f))
         pods_free_networks(r);
     add(&w, "%s", p->uuid);

@@ -29,7 +29,7 @@ static int load_seccomp(struct arena *a, struct plan_app *app, struct err *e)
     int r = file_read(AT_FDCWD, path, &text);
     if (r == -ENOENT)
         return 0;
-    if (r == 0 && text.n % sizeof(struct sock_filter) != 0)
+    if (r == 0 && (text.n == 0 || text.n % sizeof(struct sock_filter) != 0))
         r = -EINVAL;
     if (r < 0)
         return err_set(e, r, "read the seccomp filter \"%s\"", path);

@@ -43,7 +43,7 @@ static int list_files(struct arena *a, DIR *dir, char ***ret, size_t *ret_n)
 
     if (!names)
         return -ENOMEM;
-    for (struct dirent *d; (d = readdir(dir));) {
+    for (struct dirent *d; (errno = 0, d = readdir(dir));) {
         if (!is_ours(dirfd(dir), d->d_name))
             continue;
         if (n == CONFIG_FILES_MAX)
@@ -52,6 +52,8 @@ static int list_files(struct arena *a, DIR *dir, char ***ret, size_t *ret_n)
         if (!names[n++])
             return -ENOMEM;
     }
+    if (errno)
+        return -errno;
     qsort(names, n, sizeof(*names), by_name);
     *ret = names;
     *ret_n = n;

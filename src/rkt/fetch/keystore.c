@@ -72,7 +72,7 @@ static int find_in(struct finder *f, const char *path, int depth)
         return errno == ENOENT || errno == ENOTDIR
                    ? 0
                    : err_set(f->e, -errno, "open the trusted keys '%s'", path);
-    for (struct dirent *d; r == 0 && (d = readdir(dir));) {
+    for (struct dirent *d; r == 0 && (errno = 0, d = readdir(dir));) {
         if (d->d_name[0] == '.')
             continue;
         if (is_fingerprint(d->d_name, f->digits)) {
@@ -82,6 +82,8 @@ static int find_in(struct finder *f, const char *path, int depth)
             r = find_in(f, below, depth - 1);
         }
     }
+    if (r == 0 && errno)
+        r = err_set(f->e, -errno, "list the trusted keys '%s'", path);
     closedir(dir);
     return r;
 }

@@ -23,13 +23,15 @@ static int each(int fd, step *take, const struct merge *m)
     int own = openat(fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *d = own < 0 ? NULL : fdopendir(own);
     struct dirent *entry;
-    int r = d ? 0 : -errno;
+    int r = 0;
 
-    while (r == 0 && (entry = readdir(d)))
+    if (!d)
+        return -errno;
+    while (r == 0 && (errno = 0, entry = readdir(d)))
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
             r = take(m, entry->d_name);
-    if (d)
-        closedir(d);
+    r = r ?: -errno;
+    closedir(d);
     return r;
 }
 

@@ -27,6 +27,7 @@ static int cache_name(const char *data, const struct app_limits *l, char **ret, 
     return 0;
 }
 
+/* Returns 1 if it has written a program, 0 if the app has no filter, or a failure. */
 static int make(const char *data, const char *cached, const struct app_limits *l, struct err *e)
 {
     cleanup_free char *folder = xasprintf("%s/cache/seccomp", data);
@@ -34,12 +35,12 @@ static int make(const char *data, const char *cached, const struct app_limits *l
 
     buf_init(&program, FILTER_BYTES_MAX);
     int r = filter_compile(l, &program, e);
-    if (r < 0)
+    if (r < 0 || program.n == 0)
         return r;
     r = file_make_dirs(AT_FDCWD, folder, 0700);
     if (r == 0)
         r = file_write(AT_FDCWD, cached, buf_slice(&program), 0600);
-    return r < 0 ? err_set(e, r, "write %s", cached) : 0;
+    return r < 0 ? err_set(e, r, "write %s", cached) : 1;
 }
 
 /* Where no link can be made: file systems have a most of them. */
@@ -61,12 +62,10 @@ int filter_write(const char *data, int podfd, const char *path, const struct app
     struct stat st;
     int r = cache_name(data, l, &cached, e);
 
-    if (r == 0 && stat(cached, &st) < 0) {
-        r = make(data, cached, l, e);
-        if (r == 0 && stat(cached, &st) < 0)
-            r = err_set(e, -errno, "look at %s", cached);
-    }
-    if (r < 0 || st.st_size == 0)
+    /* An empty file may be a damaged one, so it does not show that the app has no filter. */
+    if (r == 0)
+        r = stat(cached, &st) == 0 && st.st_size > 0 ? 1 : make(data, cached, l, e);
+    if (r <= 0)
         return r;
     return linkat(AT_FDCWD, cached, podfd, path, 0) < 0 ? copy(cached, podfd, path, e) : 0;
 }

@@ -206,14 +206,19 @@ int record_keys(struct store *s, char (**ret)[IMAGE_KEY_MAX], size_t *ret_n)
 
     if (!d)
         return -errno;
-    while ((entry = readdir(d))) {
+    while ((errno = 0, entry = readdir(d))) {
         if (!image_key_valid(entry->d_name))
             continue;
         if (n == room)
             keys = xrealloc(keys, (room = room ? 2 * room : 64) * sizeof(*keys));
         snprintf(keys[n++], IMAGE_KEY_MAX, "%.71s", entry->d_name);
     }
+    const int r = -errno;
     closedir(d);
+    if (r < 0) {
+        free(keys);
+        return r;
+    }
     *ret = keys;
     *ret_n = n;
     return 0;

@@ -19,11 +19,13 @@ static int each(int dirfd, const char *path, see_fn *see, void *ctx)
     struct dirent *entry;
     int r = d || errno == ENOENT || errno == ENOTDIR ? 0 : -errno;
 
-    while (d && r == 0 && (entry = readdir(d)))
+    if (!d)
+        return r;
+    while (r == 0 && (errno = 0, entry = readdir(d)))
         if (entry->d_name[0] != '.')
             r = see(ctx, fd, entry->d_name);
-    if (d)
-        closedir(d);
+    r = r ?: -errno;
+    closedir(d);
     return r;
 }
 

@@ -24,7 +24,7 @@ static bool add_cached(const char *tree, struct disk_usage *total)
     cleanup_buf struct buf text = {.max = USAGE_TEXT_MAX};
     char *rest;
 
-    if (file_read(AT_FDCWD, path, &text) < 0 || !buf_cstr(&text))
+    if (file_read(AT_FDCWD, path, &text) < 0 || !text.n || !buf_cstr(&text))
         return false;
     total->bytes += strtoull(buf_cstr(&text), &rest, 10);
     total->inodes += strtoull(rest, NULL, 10);

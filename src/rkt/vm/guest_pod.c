@@ -40,7 +40,8 @@ static int make_files(const char *name, uint32_t number, struct slice seccomp, s
     cleanup_free char *exported = xasprintf(GUEST_EXPORT, number);
     int r = file_make_dirs(AT_FDCWD, info, 0700) ?: file_make_dirs(AT_FDCWD, root, 0700);
 
-    r = r ?: file_write(AT_FDCWD, filter, seccomp, 0600);
+    if (r == 0 && seccomp.n)
+        r = file_write(AT_FDCWD, filter, seccomp, 0600);
     return r < 0 || symlink(exported, link) < 0 ? err_set(e, r ?: -errno, "make the app's files")
                                                 : 0;
 }

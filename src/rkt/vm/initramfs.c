@@ -146,7 +146,8 @@ static int put_pod(struct archive *a, struct run *run, struct err *e)
     }
     for (size_t i = 0; i < plan->n; i++) {
         cleanup_free char *to = xasprintf(GUEST_POD "/appsinfo/%s/seccomp", plan->apps[i].name);
-        put(a, to, S_IFREG | 0600, plan->apps[i].seccomp);
+        if (plan->apps[i].seccomp.n)
+            put(a, to, S_IFREG | 0600, plan->apps[i].seccomp);
     }
     if (run->settings->is_mutable)
         put(a, GUEST_POD "/" MUTABLE_FILE, S_IFREG | 0600, SLICE_EMPTY);
