@@ -134,8 +134,9 @@ static struct json *describe_run(struct arena *a, const struct drill *d, const c
 static int write_and_lock(const char *path, struct slice text)
 {
     for (;;) {
-        int r = access(path, F_OK) == 0 ? 0 : file_write(AT_FDCWD, path, text, 0600);
         struct stat st;
+        const bool exists = stat(path, &st) == 0 && st.st_size > 0;
+        const int r = exists ? 0 : file_write(AT_FDCWD, path, text, 0600);
 
         if (r < 0)
             return r;

@@ -239,8 +239,13 @@ int op_fire(struct op_call *c)
         const char *script = path_of(c, stores[i].dir, id, "/fire");
         /* The script may remove itself at its deadline, just before the shell opens it. */
         const char *argv[] = {"/bin/sh", "-c", "/bin/sh \"$0\" || [ ! -e \"$0\" ]", script, NULL};
+        struct stat st;
+        const bool exists = stat(script, &st) == 0;
 
-        if (access(script, F_OK) == 0)
+        /* The shell would run an empty script with success. */
+        if (exists && st.st_size == 0)
+            return err_say(c->err, ERR_DATA_DAMAGED, "%s is empty: undo it by hand", script);
+        if (exists)
             return run_and_report(c, (struct process_conf){.argv = argv},
                                   DEFER_LOCK_WAIT_S + DEFER_COMMAND_TIMEOUT_S + 10);
         if (errno != ENOENT)

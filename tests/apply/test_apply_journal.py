@@ -189,7 +189,8 @@ def test_the_journal_of_the_first_format_is_read(apply: Apply) -> None:
     assert apply.steps() == "due" and re.findall(r"Error: .*Exec\[(\w+)", output) == ["cut", "slow"]
 
 
-@pytest.mark.parametrize("text, cause", [("stead-apply-journal 2\n", "later release"), ("stead-apply-journal 1\nended 0\n", "line 2")])
+@pytest.mark.parametrize("text, cause", [("stead-apply-journal 2\n", "later release"), ("stead-apply-journal 1\nended 0\n", "line 2"),
+                                         ("", "is empty")])
 def test_a_journal_that_cannot_be_read_stops_the_run(apply: Apply, text: str, cause: str) -> None:
     journal(apply).write_text(text)
     assert cause in apply(step("a"), status=1) and apply.steps() == "" and journal(apply).read_text() == text

@@ -70,6 +70,8 @@ def test_a_strategy_that_leaves_them_out_keeps_one_file_for_all_runs(drill: Dril
     [file] = (drill.dir / STATE).iterdir()
     assert ends_with_the_command(said) and file.stat().st_mode & 0o777 == 0o600
     assert "This command" in drill.run(experiment(rollbacks=[MEND]), "--dry=actions") and file.exists()
+    file.write_text("")  # The next run writes it again.
+    drill.run(experiment(rollbacks=[MEND]), f"--rollback-strategy={strategy}")
     paste(drill, said)
     assert drill.read("mended") == "played\n" and not file.exists()
 

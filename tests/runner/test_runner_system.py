@@ -48,6 +48,12 @@ def test_a_command_that_is_due_waits_for_the_one_that_it_undoes(machine, root):
     assert (root / "run/log").read_text() == "done\nundone\n"
 
 
+def test_an_emptied_script_does_not_count_as_run(machine, root):
+    defer(machine)
+    (root / "run/stead-runner/deferred/a_1/fire").write_text("")
+    assert "fire is empty" in machine("fire", id="a_1")["message"] and "a_1" in pending(machine)
+
+
 def test_a_command_that_fails_stays_with_the_end_of_its_output(machine, root):
     """The end begins within a character."""
     put(root / "run/reason", "ü" * 2000 + "!!")

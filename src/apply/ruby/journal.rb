@@ -162,9 +162,16 @@ module Stead
 
     def load
       response = Target.journal
+      # A journal without entries is removed, so an empty file is a damaged one.
+      raise Failure, 'is empty, so it is damaged. Restart by hand what the last run has changed, and then remove it' if emptied?(response)
+
       parse(response['body'])
     rescue Failure => e
       raise Failure, "the target's journal #{response['path']} #{e.message}"
+    end
+
+    def emptied?(response)
+      response['path'] && response['body'].empty?
     end
 
     # Reads another user's journal. A failure is only a warning, so that no user can stop root's run with a bad file.
