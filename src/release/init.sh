@@ -138,7 +138,10 @@ unlock_data() {
 # Refuses a release whose generation has been revoked. The TPM refuses it too, but somebody may have typed the recovery key.
 check_generation() {
     [ -e /sysroot/var/lib/stead-update/generation ] || return 0
-    read -r lowest </sysroot/var/lib/stead-update/generation
+    read -r lowest </sysroot/var/lib/stead-update/generation || true
+    case $lowest in
+    '' | *[!0-9]*) die "/var/lib/stead-update/generation is damaged: open the data partition in a rescue system, and remove that file" ;;
+    esac
     read -r own </sysroot$GENERATION
     [ "$own" -ge "$lowest" ] || die "this release was ended: it has generation $own, and the machine needs $lowest"
 }

@@ -112,6 +112,17 @@ def test_the_new_settings_reach_the_worker(site: Site) -> None:
     assert "#dns.test" in site.w.sh("cat /proc/$(systemctl show --value -p MainPID stead-skydns)/environ")
 
 
+def test_an_emptied_seal_key_does_not_change_the_key_of_the_floating_address(site: Site) -> None:
+    before = site.a.sh("""cd /etc/stead/pki; cat vip.key; cp vulcand-seal.key /root
+        systemctl stop stead-fleet; systemctl restart stead-vault; : >vulcand-seal.key; systemctl start stead-fleet""")
+    try:
+        site.a.until("journalctl _SYSTEMD_INVOCATION_ID=$(systemctl show --value -p InvocationID stead-fleet) | grep 'a round has failed'")
+        assert site.a.sh("cat /etc/stead/pki/vip.key") == before
+    finally:
+        site.fleet.unseal(site.a)
+    site.a.until("cmp /root/vulcand-seal.key /etc/stead/pki/vulcand-seal.key; stead status")
+
+
 def test_a_worker_that_is_taken_off_the_list_keeps_nothing(site: Site) -> None:
     site.w.sh("touch /var/lib/stead-vulcand/kubernetes-copy{,.1.tmp}")
     site.a.sh("stead config unset balancer-workers")

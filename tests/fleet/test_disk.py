@@ -230,6 +230,15 @@ def test_only_an_installed_release_under_the_same_firmware_gets_the_key(m):
     assert "not in the state that the key is bound to" in m.run("unlock").stdout
 
 
+def test_an_emptied_generation_is_reported_with_what_to_write(m):
+    m.update("keep")
+    record = m.top / "lib/stead-update/generation"
+    record.write_text("")
+    assert "write this release's generation, 1, into it" in m.run("keep").stdout
+    record.write_text("1\n")
+    m.update("keep")
+
+
 def test_a_higher_generation_ends_the_lower_ones_even_with_their_header(m):
     assert "at least --generation 1" in m.run("install", m.release("0")).stdout
     m.update("install", m.release("1.1"))

@@ -77,6 +77,15 @@ def test_a_run_that_drops_the_listeners_of_the_last_one_says_so(world):
     assert "last run" not in nftables.sh("stead firewall 2>&1")
 
 
+def test_an_emptied_record_does_not_open_the_ports_to_everybody(world):
+    (nftables, *_), _ = world
+    nftables.sh("cp /etc/stead/firewall.json /root; : >/etc/stead/firewall.json")
+    try:
+        assert "firewall.json is empty" in refusal(nftables, "stead firewall --apply")
+    finally:
+        nftables.sh("cp /root/firewall.json /etc/stead")
+
+
 def test_the_advice_makes_the_rules_of_nftables_last(world):
     (nftables, other, _), _ = world
     advice = nftables.run("stead", "firewall").stderr.splitlines()[-1]

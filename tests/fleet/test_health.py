@@ -111,8 +111,9 @@ def test_a_listener_must_be_open_until_the_operator_accepts_that_it_is_not(fleet
         a.until("stead status")
         a.sh("nft add rule inet t i iifname eth0 tcp dport 8444 drop")
         assert "TCP port 8444\n" in a.sh("stead doctor", status=1)
+        assert "ports.json is empty" in a.sh(": >/var/lib/stead-fleet/ports.json; stead status", status=1)
     finally:
-        a.sh("nft delete table inet t; stead vctl listener rm -id p8443; stead vctl listener rm -id p8444")
+        a.sh("nft delete table inet t; rm -f /var/lib/stead-fleet/ports.json; stead vctl listener rm -id p8443; stead vctl listener rm -id p8444")
 
 
 def test_a_setting_that_ends_the_forwarding_of_names_is_taken_back(fleet):

@@ -233,6 +233,13 @@ def test_a_start_that_was_removed_before_its_copy_is_missed(site: Site) -> None:
     site.w.sh(RUN)
 
 
+def test_an_emptied_record_of_the_tpm_begins_no_new_log(site: Site) -> None:
+    signer = site.w.sh(f"cat /{RKT_LOG}.tpm; : >/{RKT_LOG}.tpm; systemctl restart stead-fleet")
+    wait_ready(site.w)
+    audit(site.a, "w: PCR 15 shows")
+    assert site.w.sh(f"cat /{RKT_LOG}.tpm") == signer
+
+
 def test_an_acknowledged_refusal_begins_a_new_copy_and_keeps_the_old(site: Site) -> None:
     site.w.sh(f"mv /{RKT_LOG} .")
     audit(site.a, "w: rkt's log does not continue its copy", "w: PCR 15 shows")

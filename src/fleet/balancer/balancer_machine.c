@@ -85,6 +85,9 @@ int balancer_write_vip_files(struct fleet *f, struct err *e)
     const char *peers = "", *key = "";
     int r = fleet_read_file(f, SEAL_KEY_FILE, &key, e);
 
+    /* Anybody could compute the key that is derived from an empty one. */
+    if (r == 0 && !slice_trim(slice_str(key), " \t\r\n").n)
+        return err_say(e, ERR_MALFORMED, SEAL_KEY_FILE " is empty");
     roster_each (m, &f->roster)
         if (balancers_include(&f->roster.settings, m))
             peers = text_fmt(&f->a, "%s%s\n", peers, m->address);

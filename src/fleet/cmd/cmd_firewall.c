@@ -296,11 +296,9 @@ static struct json *array_of(struct arena *a, char *const *words)
 static int recall_last_run(struct fleet *f, struct options *o, struct err *e)
 {
     struct json *last = NULL;
-    const char *text = "", *listeners = "";
-    int r = o->remove ? -ENOENT : fleet_read_file(f, FIREWALL_STATE_FILE, &text, e);
+    const char *listeners = "";
+    const int r = o->remove ? -ENOENT : fleet_read_json(f, FIREWALL_STATE_FILE, &last, e);
 
-    if (r == 0 && json_parse_object(&f->a, slice_str(text), &last, e) < 0)
-        r = err_wrap(e, ERR_MALFORMED, FIREWALL_STATE_FILE);
     /* With --from, a damaged state file is no error: the run does not need it, and replaces it. */
     if (r < 0)
         return r == -ENOENT || o->from ? 0 : r;

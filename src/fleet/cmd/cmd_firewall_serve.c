@@ -66,7 +66,7 @@ static int read_fleet(struct service *s, struct fleet *f, struct err *e)
     const int r = fleet_load(f, e);
 
     if (r < 0) {
-        if (!s->fleet_rules && fleet_read_file(f, CLOSED_SAVED_FILE, &rules, NULL) == 0)
+        if (!s->fleet_rules && fleet_read_file(f, CLOSED_SAVED_FILE, &rules, NULL) == 0 && *rules)
             replace(&s->fleet_rules, rules);
         if (s->fleet_rules)
             log_warn("firewall", "the last rules stay in use", LOG_STR("error", e->msg));

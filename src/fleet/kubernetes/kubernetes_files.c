@@ -71,6 +71,17 @@ static int write_keys(struct fleet *f, struct err *e)
                                    0644, NULL, e);
 }
 
+/* A damaged copy must not get into vault, where it would keep out the other servers' good ones. */
+static int read_key_copy(struct fleet *f, const char *path, const char **ret, struct err *e)
+{
+    cleanup_pkey EVP_PKEY *key = NULL;
+    const int r = fleet_read_file(f, path, ret, e);
+
+    if (r == 0 && pkey_read_private_pem(slice_str(*ret), &key) < 0)
+        return err_say(e, ERR_MALFORMED, "%s holds no key: type 'stead repair'", path);
+    return r;
+}
+
 /* Missing key files are no error: this server has no copies until Kubernetes has been set up on
  * it. */
 int kubernetes_restore_keys(struct fleet *f, struct err *e)
@@ -80,9 +91,9 @@ int kubernetes_restore_keys(struct fleet *f, struct err *e)
 
     if (!settings_have_kubernetes(s))
         return 0;
-    int r = fleet_read_file(f, ACCOUNT_KEY_FILE, &key, e);
+    int r = read_key_copy(f, ACCOUNT_KEY_FILE, &key, e);
     if (r == 0 && s->kubernetes.addons)
-        r = fleet_read_file(f, SIGNER_FILE, &signer, e);
+        r = read_key_copy(f, SIGNER_FILE, &signer, e);
     return r == -ENOENT ? 0 : r ?: secrets_put_keys(f, key, signer, e);
 }
 
@@ -288,9 +299,7 @@ int kubernetes_check_network(struct err *e)
 int kubernetes_check_firewall(struct fleet *f, struct err *e)
 {
     struct json *last = NULL;
-    const char *text;
-    const int r = fleet_read_file(f, FIREWALL_STATE_FILE, &text, e)
-                      ?: json_parse_object(&f->a, slice_str(text), &last, e);
+    const int r = fleet_read_json(f, FIREWALL_STATE_FILE, &last, e);
 
     if (r < 0)
         return r == -ENOENT ? 0 : err_wrap(e, r, "check the firewall");

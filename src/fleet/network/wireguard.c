@@ -53,9 +53,12 @@ int wireguard_check_kernel(struct err *e)
 
 int wireguard_check_machine(struct fleet *f, struct err *e)
 {
-    const struct json *last_run = fleet_read_record(f, FIREWALL_STATE_FILE);
+    struct json *last_run = NULL;
+    const int r = fleet_read_json(f, FIREWALL_STATE_FILE, &last_run, e);
 
-    if (last_run->n && !json_get_bool(last_run, "wireguard", false))
+    if (r < 0 && r != -ENOENT)
+        return err_wrap(e, r, "check the firewall");
+    if (r == 0 && !json_get_bool(last_run, "wireguard", false))
         return err_say(e, ERR_CONFIG,
                        "its firewall was opened without WireGuard's ports: type 'stead firewall "
                        "--apply --flannel-backend vxlan,wireguard' there");

@@ -106,10 +106,16 @@ static const char *compare(struct fleet *f, struct json *known, const struct jso
 static enum probe_state ask_for_ports(struct fleet *f, const struct machine *m,
                                       uint64_t deadline_ns, struct err *e)
 {
-    struct json *record = fleet_read_record(f, PORTS_FILE), *body = json_obj(&f->a),
-                *due = json_obj(&f->a), *response = NULL;
-    struct json *known = json_get(record, role_names[m->role]);
+    struct json *record = json_obj(&f->a), *body = json_obj(&f->a), *due = json_obj(&f->a),
+                *response = NULL;
+    const int unread = fleet_read_json(f, PORTS_FILE, &record, e);
 
+    /* A new record would accept the ports that a restart has closed. */
+    if (unread < 0 && unread != -ENOENT) {
+        err_say(e, unread, "%s; 'stead ready --accept' begins a new record", e->msg);
+        return PROBE_UNKNOWN;
+    }
+    struct json *known = json_get(record, role_names[m->role]);
     if (!known || known->kind != JSON_OBJ || known->n > RECORDED_MAX) {
         known = json_obj(&f->a);
         json_set_cstr(record, role_names[m->role], known);

@@ -245,9 +245,11 @@ static int bind_log(struct fleet *f, const char *ek, struct err *e)
     const char *signer = "";
     const int r = fleet_read_file(f, SIGNER_FILE, &signer, e);
 
-    if (r < 0 && r != -ENOENT)
+    if (r < 0 && r != -ENOENT && r != ERR_MALFORMED)
         return r;
-    if (r == 0 && strcmp(signer, ek) != 0 && log_handover(f, e) < 0)
+    /* A damaged file is no sign of another TPM, and a new log would look like tampering. */
+    const bool is_whole = r == 0 && strlen(signer) == strlen(ek);
+    if (is_whole && strcmp(signer, ek) != 0 && log_handover(f, e) < 0)
         return e->code;
     return fleet_write_file(f, SIGNER_FILE, ek, 0600, NULL, e);
 }

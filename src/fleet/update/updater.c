@@ -239,6 +239,9 @@ int updater_secure(struct updater *u, struct err *e)
     if (!u->running.generation || u->booted != u->kept)
         return 0;
     int r = read_generation(u, u->paths->state_dir, &lowest, e);
+    if (r == ERR_MALFORMED)
+        err_say(e, r, "%s; write this release's generation, %" PRId64 ", into it", e->msg,
+                u->running.generation);
     if (r == 0 && lowest < u->running.generation)
         r = end_lower_generations(u, e);
     if (r == 0 && !updater_is_encrypted(u))
