@@ -244,7 +244,8 @@ int op_fire(struct op_call *c)
 
         /* The shell would run an empty script with success. */
         if (exists && st.st_size == 0)
-            return err_say(c->err, ERR_DATA_DAMAGED, "%s is empty: undo it by hand", script);
+            return err_say(c->err, ERR_DATA_DAMAGED,
+                           "%s is empty: undo it by hand, and then remove its directory", script);
         if (exists)
             return run_and_report(c, (struct process_conf){.argv = argv},
                                   DEFER_LOCK_WAIT_S + DEFER_COMMAND_TIMEOUT_S + 10);

@@ -153,8 +153,10 @@ def test_pods_that_have_ended_hold_up_neither_a_drain_nor_the_check_of_applicati
 def test_the_signing_keys_come_back_from_a_servers_copy(site):
     before = site.fleet.vault(site.a, "read -format=json -field=data stead/kubernetes")
     site.a.sh("cp /etc/stead/pki/kube-accounts.pem /root; : >/etc/stead/pki/kube-accounts.pem")
+    assert "holds no key" not in site.a.sh("stead backup 2>&1; stead repair 2>&1")
     site.fleet.vault(site.a, "delete stead/kubernetes")
-    site.a.sh("stead backup; cp /root/kube-accounts.pem /etc/stead/pki; stead backup")
+    assert "kube-accounts.pem holds no key" in site.a.sh("stead backup 2>&1")
+    site.a.sh("cp /root/kube-accounts.pem /etc/stead/pki; stead backup")
     assert site.fleet.vault(site.a, "read -format=json -field=data stead/kubernetes") == before
 
 

@@ -301,7 +301,7 @@ static int recall_last_run(struct fleet *f, struct options *o, struct err *e)
 
     /* With --from, a damaged state file is no error: the run does not need it, and replaces it. */
     if (r < 0)
-        return r == -ENOENT || o->from ? 0 : r;
+        return r == -ENOENT || o->from ? 0 : err_say(e, r, "%s; give --from again", e->msg);
     json_each (port, json_get(last, "listeners"))
         listeners = text_join(&f->a, listeners, ",", text_copy(&f->a, port->text));
     if (*listeners && !o->listeners)

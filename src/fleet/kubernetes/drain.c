@@ -361,6 +361,8 @@ int drain_check_ended(struct fleet *f, struct err *e)
     if (access(CORDONED_FILE, F_OK) == 0)
         return err_say(e, ERR_UNAVAILABLE, "its Node is still cordoned after a drain");
     int r = fleet_read_json(f, OWNERS_FILE, &owners, e);
+    if (r == ERR_MALFORMED)
+        return err_say(e, r, "%s; check that the evicted pods run again, and remove it", e->msg);
     if (r < 0)
         return r == -ENOENT ? 0 : r;
     json_each (owner, owners) {

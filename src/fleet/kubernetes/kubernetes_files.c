@@ -78,8 +78,20 @@ static int read_key_copy(struct fleet *f, const char *path, const char **ret, st
     const int r = fleet_read_file(f, path, ret, e);
 
     if (r == 0 && pkey_read_private_pem(slice_str(*ret), &key) < 0)
-        return err_say(e, ERR_MALFORMED, "%s holds no key: type 'stead repair'", path);
+        return err_say(e, ERR_MALFORMED, "%s holds no key", path);
     return r;
+}
+
+/* Returns ERR_NOT_FOUND if vault lacks the keys too. e says what is wrong with the copy. */
+static int check_vault_has_keys(struct fleet *f, struct err *e)
+{
+    struct json *keys = NULL;
+    struct err why = {0};
+    const int r = secrets_get_keys(f, &keys, &why);
+
+    if (r == ERR_NOT_FOUND)
+        return err_say(e, r, "vault lacks Kubernetes' signing keys, and %s", e->msg);
+    return r < 0 ? err_say(e, r, "%s", why.msg) : 0;
 }
 
 /* Missing key files are no error: this server has no copies until Kubernetes has been set up on
@@ -94,6 +106,8 @@ int kubernetes_restore_keys(struct fleet *f, struct err *e)
     int r = read_key_copy(f, ACCOUNT_KEY_FILE, &key, e);
     if (r == 0 && s->kubernetes.addons)
         r = read_key_copy(f, SIGNER_FILE, &signer, e);
+    if (r == ERR_MALFORMED)
+        return check_vault_has_keys(f, e);
     return r == -ENOENT ? 0 : r ?: secrets_put_keys(f, key, signer, e);
 }
 

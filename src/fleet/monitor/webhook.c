@@ -88,7 +88,7 @@ const char *webhook_problem(struct fleet *f)
     struct err e = {0};
     const char *url;
 
-    if (fleet_get_secret(f, WEBHOOK_SETTING, &url, &e) < 0)
+    if (config_current_secret(f, WEBHOOK_SETTING, &url, &e) < 0)
         return text_fmt(&f->a, "%s", e.msg);
     return is_stale(&own) ? "the agent's checks for it do not finish" : own.error;
 }

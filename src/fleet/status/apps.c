@@ -71,13 +71,15 @@ void apps_observe(struct fleet *f, bool ask_kubernetes, struct facts *facts)
     if (r == 0 && settings_have_kubernetes(&f->roster.settings))
         r = ask_kubernetes ? list_pods(f, &list, &e)
                            : err_say(&e, ERR_UNAVAILABLE, "Kubernetes was not asked");
-    if (unread < 0 && unread != -ENOENT)
+    const bool is_damaged = unread < 0 && unread != -ENOENT;
+    if (is_damaged)
         served = app_assume_served(&f->a, &list);
     served = app_await(&f->a, &list, r == 0, served, list.n || r < 0 ? service_epoch(f) : "");
     json_sort(served);
     /* A failed write is ignored. A full disk is reported separately, and the update daemon, whose
-     * unit makes the file read-only, leaves it to the agent. */
-    if (lock >= 0)
+     * unit makes the file read-only, leaves it to the agent. A damaged record stays until all
+     * applications could be listed. */
+    if (lock >= 0 && (!is_damaged || r == 0))
         (void)fleet_write_record(f, APPS_FILE, served, NULL);
     r = r ?: list_unscheduled(f, facts, &list, &e);
     facts->apps = list.v;
