@@ -1,6 +1,5 @@
 #include "base/file.h"
 
-#include <dirent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/file.h>
@@ -211,6 +210,18 @@ static int mount_id(int fd, uint64_t *ret)
 }
 
 /* Mounts are compared, not devices: a bind mount has the device of the file system it shows. */
+struct dirent *file_next_entry(DIR *dir, int *failure)
+{
+    for (;;) {
+        errno = 0;
+        struct dirent *entry = readdir(dir);
+        if (!entry && *failure == 0)
+            *failure = -errno;
+        if (!entry || (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0))
+            return entry;
+    }
+}
+
 int file_open_subdir(int dirfd, const char *name)
 {
     cleanup_close int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

@@ -8,6 +8,7 @@
 #ifndef BASE_FILE_H
 #define BASE_FILE_H
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 
@@ -47,6 +48,10 @@ int file_make_dirs(int dirfd, const char *path, mode_t mode);
  * leave its mount. The descriptor, or a negated errno: -EXDEV for a mount point, bind mounts
  * included; -ENOSYS where neither statx nor /proc can tell. Follows no link. */
 int file_open_subdir(int dirfd, const char *name);
+/* Returns the next entry of a directory other than "." and "..", as readdir does, or NULL if there
+ * is none. If that is because the directory cannot be read, *failure becomes the negated errno,
+ * unless it holds another result than 0 already. */
+struct dirent *file_next_entry(DIR *dir, int *failure);
 /* Removes a file or a folder with all it holds, also from folders that are read-only for their
  * owner. Follows no link. A mount point, at path itself or below it, is a failure and keeps all its
  * content: -EXDEV for a folder, -EBUSY for a file. What is not there is good. The first failure is

@@ -267,6 +267,29 @@ static void a_large_file_is_emptied_only_by_its_last_user(void **state)
     }
 }
 
+static void a_listing_tells_its_end_from_a_failure(void **state)
+{
+    int failure = 0;
+
+    assert_int_equal(file_make_dirs(dir, "listed/only", 0700), 0);
+    DIR *listed = fdopendir(file_open_subdir(dir, "listed"));
+    assert_non_null(listed);
+    errno = EPERM;
+    assert_string_equal(file_next_entry(listed, &failure)->d_name, "only");
+    assert_null(file_next_entry(listed, &failure));
+    assert_int_equal(failure, 0);
+
+    /* The descriptor is replaced by one that cannot be listed. */
+    cleanup_close int other = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    assert_int_equal(dup2(other, dirfd(listed)), dirfd(listed));
+    assert_null(file_next_entry(listed, &failure));
+    assert_int_equal(failure, -ENOTDIR);
+    failure = -EPERM;
+    assert_null(file_next_entry(listed, &failure));
+    assert_int_equal(failure, -EPERM);
+    closedir(listed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +298,7 @@ int main(void)
         cmocka_unit_test(larger_than_allowed_is_refused),
         cmocka_unit_test(a_failed_write_leaves_the_old),
         cmocka_unit_test(a_replaced_file_leaves_nothing),
+        cmocka_unit_test(a_listing_tells_its_end_from_a_failure),
         cmocka_unit_test(removal_stays_inside),
         cmocka_unit_test(folders_of_any_depth_are_removed),
         cmocka_unit_test(a_path_without_a_name_is_not_emptied),

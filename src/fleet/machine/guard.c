@@ -56,14 +56,15 @@ static int find_file(const char *service, const char *dir, const char *pattern, 
 {
     DIR *d = opendir(dir);
     const struct dirent *entry;
+    int r = d || errno == ENOENT ? 0 : -errno;
     bool found = false;
 
-    if (!d && errno != ENOENT)
-        return err_set(e, -errno, "%s's data is not readable in %s", service, dir);
-    while (d && !found && (entry = readdir(d)))
+    while (d && !found && (entry = file_next_entry(d, &r)))
         found = fnmatch(pattern, entry->d_name, 0) == 0;
     if (d)
         closedir(d);
+    if (r < 0)
+        return err_set(e, r, "%s's data is not readable in %s", service, dir);
     return found ? 0 : err_say(e, ERR_CONFIG, "%s's data is not in %s", service, dir);
 }
 

@@ -5,6 +5,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 
+#include "base/file.h"
 #include "base/utf8.h"
 
 #define RUNNING_PODS_DIR "/var/lib/rkt/pods/run"
@@ -22,7 +23,7 @@ int pods_list(struct fleet *f, struct json **ret, struct err *e)
     int r = dir || errno == ENOENT ? 0 : -errno;
 
     *ret = json_arr(&f->a);
-    for (const struct dirent *entry; dir && (entry = readdir(dir));) {
+    for (const struct dirent *entry; dir && (entry = file_next_entry(dir, &r));) {
         if (entry->d_name[0] == '.')
             continue;
         const char *path = text_fmt(&f->a, RUNNING_PODS_DIR "/%s", entry->d_name);

@@ -228,7 +228,7 @@ static int read_containers(struct sandbox *s, const struct pod *p)
     DIR *d = fd < 0 ? NULL : fdopendir(fd);
     if (!d)
         return errno == ENOENT ? failure : -errno;
-    for (struct dirent *entry; (entry = readdir(d));)
+    for (struct dirent *entry; (entry = file_next_entry(d, &failure));)
         if (strlen(entry->d_name) == CONTAINER_ID_CHARS && !is_known(s, entry->d_name))
             failure = read_container(s, p, entry->d_name, NULL) ?: failure;
     closedir(d);

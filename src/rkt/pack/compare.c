@@ -5,6 +5,8 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "base/file.h"
+
 #define PIECE           (64 << 10)
 #define XATTR_NAMES_MAX 4096
 #define XATTR_MAX       4096 /* of what unpacking sets; longer ones count by their beginning */
@@ -120,13 +122,14 @@ static DIR *open_list(int fd)
 static int count_entries(int fd, size_t *ret)
 {
     DIR *d = open_list(fd);
+    int r = 0;
 
     if (!d)
         return -errno;
-    for (*ret = 0; readdir(d);)
+    for (*ret = 0; file_next_entry(d, &r);)
         ++*ret;
     closedir(d);
-    return 0;
+    return r;
 }
 
 static int compare_folder(struct comparison *c, int a, int b)
@@ -136,10 +139,8 @@ static int compare_folder(struct comparison *c, int a, int b)
     struct dirent *entry;
     int r = d ? 0 : -errno;
 
-    while (r == 0 && (entry = readdir(d))) {
+    while (r == 0 && (entry = file_next_entry(d, &r))) {
         seen++;
-        if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0)
-            continue;
         int n = snprintf(c->path + before, PATH_MAX - before, "/%s", entry->d_name);
         c->n = MIN(before + (size_t)n, (size_t)PATH_MAX - 1);
         r = compare_entry(c, a, b, entry->d_name);

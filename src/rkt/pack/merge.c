@@ -27,10 +27,8 @@ static int each(int fd, step *take, const struct merge *m)
 
     if (!d)
         return -errno;
-    while (r == 0 && (errno = 0, entry = readdir(d)))
-        if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0)
-            r = take(m, entry->d_name);
-    r = r ?: -errno;
+    while (r == 0 && (entry = file_next_entry(d, &r)))
+        r = take(m, entry->d_name);
     closedir(d);
     return r;
 }

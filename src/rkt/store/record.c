@@ -203,17 +203,17 @@ int record_keys(struct store *s, char (**ret)[IMAGE_KEY_MAX], size_t *ret_n)
     char(*keys)[IMAGE_KEY_MAX] = NULL;
     size_t n = 0, room = 0;
     struct dirent *entry;
+    int r = 0;
 
     if (!d)
         return -errno;
-    while ((errno = 0, entry = readdir(d))) {
+    while ((entry = file_next_entry(d, &r))) {
         if (!image_key_valid(entry->d_name))
             continue;
         if (n == room)
             keys = xrealloc(keys, (room = room ? 2 * room : 64) * sizeof(*keys));
         snprintf(keys[n++], IMAGE_KEY_MAX, "%.71s", entry->d_name);
     }
-    const int r = -errno;
     closedir(d);
     if (r < 0) {
         free(keys);

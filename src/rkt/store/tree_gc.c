@@ -21,10 +21,9 @@ static int each(int dirfd, const char *path, see_fn *see, void *ctx)
 
     if (!d)
         return r;
-    while (r == 0 && (errno = 0, entry = readdir(d)))
+    while (r == 0 && (entry = file_next_entry(d, &r)))
         if (entry->d_name[0] != '.')
             r = see(ctx, fd, entry->d_name);
-    r = r ?: -errno;
     closedir(d);
     return r;
 }

@@ -65,10 +65,11 @@ void staged_remove_if_passed(struct store *s)
 int staged_find(struct store *s, struct err *e)
 {
     DIR *dir = opendir(s->dir);
+    int r = 0;
 
     if (!dir)
         return err_set(e, -errno, "list '%s'", s->dir);
-    for (const struct dirent *it; (it = readdir(dir));) {
+    for (const struct dirent *it; (it = file_next_entry(dir, &r));) {
         struct log_position at;
         char *end;
         if (!slice_starts(slice_str(it->d_name), SLICE_LIT(PREFIX)))
@@ -83,6 +84,8 @@ int staged_find(struct store *s, struct err *e)
         }
     }
     closedir(dir);
+    if (r < 0)
+        return err_set(e, r, "list '%s'", s->dir);
     staged_remove_if_passed(s);
     return 0;
 }

@@ -150,11 +150,11 @@ int leases_each(struct leases *l, bool remove_them, void (*found)(void *ctx, con
     int fd = openat(l->dirfd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     DIR *d = fd < 0 ? NULL : fdopendir(fd);
     struct dirent *entry;
-    int r = 0;
+    int r = 0, listed = 0;
 
     if (!d)
         return err_set(e, -errno, "list the addresses in use");
-    while ((entry = readdir(d))) {
+    while ((entry = file_next_entry(d, &listed))) {
         struct ip a;
         if (ip_parse(slice_str(entry->d_name), &a) < 0 || !is_owner(l, entry->d_name))
             continue;
@@ -164,5 +164,5 @@ int leases_each(struct leases *l, bool remove_them, void (*found)(void *ctx, con
             found(ctx, &a);
     }
     closedir(d);
-    return r;
+    return listed < 0 ? err_set(e, listed, "list the addresses in use") : r;
 }
