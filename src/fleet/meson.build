@@ -327,6 +327,8 @@ foreach name, dir : {
 }
   unit_tests += [['fleet', 'fleet_' + name, files(dir / 'test_' + name + '.c'), dep_fleet]]
 endforeach
+unit_tests += [['fleet', 'fleet_vault', files('client/test_vault.c'), [dep_fleet, declare_dependency(link_args: '-Wl,--wrap=' + ',--wrap='.join([
+  'https_send', 'cert_cache_read', 'cert_fingerprint', 'fleet_lock_shared', 'fleet_unlock_shared']))]]]
 foreach name, dir : {
   'archive': 'backup',
   'attestation': 'trust',

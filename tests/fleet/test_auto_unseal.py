@@ -59,7 +59,8 @@ def test_after_a_rekey_the_new_keys_are_stored_without_a_restart(server):
     process = server.sh("systemctl show -P InvocationID stead-vault")
     for threshold in 2, 3:
         old = rekey(server, threshold)
-        assert "has been rekeyed" in server.sh("stead status", status=1)
+        said = server.sh("stead status", status=1)
+        assert "has been rekeyed" in said, said
         assert "has refused the keys" in server.sh("! stead unseal 2>&1", stdin="\n".join(old))
         assert old[0] in server.fleet.vault(server, "read -field=keys stead/unseal")
         assert "has the current unseal keys again" in server.fleet.unseal(server)
@@ -70,7 +71,7 @@ def test_after_a_rekey_the_new_keys_are_stored_without_a_restart(server):
 
 
 def test_keys_that_an_earlier_release_has_stored_are_checked_without_asking(server):
-    server.fleet.vault(server, "write stead/unseal -", stdin=json.dumps({"keys": server.fleet.keys[:3]}))
+    server.fleet.vault(server, "write stead/unseal -", stdin=json.dumps({"keys": server.fleet.keys[:3] * 2}))  # More than needed.
     server.sh("stead unseal </dev/null")
     assert server.fleet.vault(server, "read -field=shares_id stead/unseal")
 
@@ -125,6 +126,11 @@ def test_a_tpm_keeps_the_keys_off_the_disk_in_any_boot_state(server):
     wait_problem(server, "auto-unseal: seal the unseal keys with the TPM")
     assert "the TPM is gone" in refusal(server, "rm /etc/stead/tpm; stead config set auto-unseal true")
     assert server.sh(f"cat {COPY}") == copy
+
+
+def test_a_damaged_copy_is_not_replaced_by_one_in_clear(server):
+    assert "cannot be read, and this server has no TPM" in refusal(server, f": >{COPY}; stead config set auto-unseal true")
+    server.sh(f"test ! -s {COPY}; stead config set auto-unseal false; stead config set auto-unseal true; grep -q keys {COPY}")
 
 
 def test_leaving_removes_the_copy_and_what_interrupted_work_has_left(server):

@@ -219,6 +219,20 @@ def alone() -> Iterator[Site]:
         yield Site(calendar=calendar, fleet=Fleet(a, "--services=none"), all=[a], a=a)
 
 
+@pytest.mark.parametrize("storage", ["etcd", "raft"])
+def test_the_only_server_needs_only_the_keys_after_damage_to_a_certificates_file(storage: str) -> None:
+    with Machines() as machines:
+        a = machines.boot("a")
+        fleet = Fleet(a, "--services=none", f"--vault-storage={storage}")
+        # The first size empties the file, and the second cuts its key.
+        for name, size in ("etcd", "0"), ("vault", "0"), ("vault", "-40"):
+            a.sh(f"systemctl stop stead-fleet; truncate -s {size} /etc/stead/pki/{name}.pem")
+            a.poweroff()
+            a.boot()
+            fleet.unseal(a)
+            a.until(f"stead ready && openssl pkey -noout -in /etc/stead/pki/{name}.pem")
+
+
 def test_the_only_server_restores_its_own_user_in_etcd(alone: Site) -> None:
     a = alone.a
     a.sh("stead etcdctl put /shared/k kept; stead etcdctl user delete $(stead etcdctl user list | grep ^client.a.)")

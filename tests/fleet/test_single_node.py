@@ -52,3 +52,19 @@ def test_a_single_node_becomes_the_first_server_with_its_data():
         a.sh("""systemctl stop stead-fleet; key=/stead/fleet/machines/b
             stead etcdctl get --print-value-only $key | sed 's/"removing":false/"removing":true/' | stead etcdctl put $key""")
         assert "b is being removed itself" in refusal(b, "stead remove --force a")
+
+
+def test_keys_are_checked_when_the_command_is_typed_again_and_vault_is_unsealed():
+    with Machines() as machines:
+        a = machines.boot("a")
+        key, token = a.until("""export VAULT_ADDR=http://127.0.0.1:8200
+            stead vault operator init -key-shares=1 -key-threshold=1 | sed -n 's/^Unseal Key 1: //p; s/^Initial Root Token: //p'""").split()
+        vault = f"VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN={token} stead vault"
+        # The mount is in the way of the fleet's own, so the command fails after it has unsealed vault.
+        a.sh(f"{vault} operator unseal {key}; {vault} secrets enable -path=stead-pki/mine kv")
+        init = f"VAULT_TOKEN={token} stead init --services=none"
+        assert "existing mount" in refusal(a, f"echo {key} | {init}")
+        a.sh(f"VAULT_TOKEN={token} stead vault secrets disable stead-pki/mine")
+        assert "vault has refused the keys" in refusal(a, f"openssl rand -base64 32 | {init}")
+        a.sh(init, stdin=key)
+        wait_ready(a)

@@ -109,7 +109,7 @@ static void put_certificates(struct scrape *s, struct fleet *f)
         cleanup_x509 X509 *cert = NULL;
         if (!identity_applies(id, &f->roster.settings, &f->self))
             continue;
-        const int64_t end_s = cert_cache_read(identity_file(&f->a, id), &cert) < 0
+        const int64_t end_s = cert_cache_read_identity(identity_file(&f->a, id), &cert) < 0
                                   ? 0
                                   : x509_time_s(X509_get0_notAfter(cert));
         put_row(s, &(struct metric){PREFIX "certificate_expiry_timestamp_seconds",

@@ -28,6 +28,12 @@ static int save_or_revoke(struct fleet *f, struct err *e)
     return r;
 }
 
+/* The attempt is only in the active vault's memory, so a failover or another command ends it. */
+static bool was_interrupted(const struct err *e)
+{
+    return strstr(e->msg, "in progress") || strstr(e->msg, "incorrect nonce");
+}
+
 int root_token_make(struct fleet *f, const struct json *shares, struct err *e)
 {
     static const char attempt[] = "sys/generate-root/attempt";
@@ -40,9 +46,13 @@ int root_token_make(struct fleet *f, const struct json *shares, struct err *e)
         const struct json *body = text_object(&f->a, "key", text_copy(&f->a, share->text), "nonce",
                                               text_member(&f->a, begun, "nonce"), NULL);
         r = r ?: vault_call_anonymous(f, "PUT", "sys/generate-root/update", body, &status, e);
+        if (json_get_bool(status, "complete", false))
+            break;
     }
     if (r < 0 || !json_get_bool(status, "complete", false)) {
         (void)vault_call_anonymous(f, "DELETE", attempt, NULL, NULL, &(struct err){0});
+        if (r == ERR_USAGE && was_interrupted(e))
+            return err_wrap(e, ERR_UNAVAILABLE, "the making of a root token was interrupted");
         return r ?: err_say(e, ERR_USAGE, "vault needs more different unseal keys");
     }
     const struct slice otp = json_get_str(begun, "otp");
@@ -66,4 +76,9 @@ int root_token_revoke(struct fleet *f, struct err *e)
     if (r == 0 || r == -ENOENT || r == ERR_PERMISSION_DENIED)
         return fleet_remove_file(TOKEN_FILE, e);
     return r;
+}
+
+int root_token_prove_shares(struct fleet *f, const struct json *shares, struct err *e)
+{
+    return root_token_make(f, shares, e) ?: root_token_revoke(f, e);
 }

@@ -42,12 +42,32 @@ X509 *cert_cache_parse(struct slice pem)
     return cert;
 }
 
-int cert_cache_read(const char *path, X509 **ret)
+/* The first and the last line of a key end in the same words. */
+static bool has_whole_key(struct slice pem)
+{
+    static const char words[] = "PRIVATE KEY-----";
+    const uint8_t *first = pem.n ? memmem(pem.p, pem.n, words, strlen(words)) : NULL;
+
+    return first && memmem(first + 1, pem.n - (size_t)(first + 1 - pem.p), words, strlen(words));
+}
+
+static int read_file(const char *path, bool needs_key, X509 **ret)
 {
     cleanup_buf struct buf text = {.max = FILE_MAX};
     const int r = file_read(AT_FDCWD, path, &text);
+    const bool is_whole = r >= 0 && (!needs_key || has_whole_key(buf_slice(&text)));
 
-    *ret = r < 0 ? NULL : cert_cache_parse(buf_slice(&text));
+    *ret = is_whole ? cert_cache_parse(buf_slice(&text)) : NULL;
     buf_wipe(&text);
     return r < 0 ? r : *ret ? 0 : -EBADMSG;
+}
+
+int cert_cache_read(const char *path, X509 **ret)
+{
+    return read_file(path, false, ret);
+}
+
+int cert_cache_read_identity(const char *path, X509 **ret)
+{
+    return read_file(path, true, ret);
 }

@@ -16,5 +16,7 @@
  * change it. The file is read each time. */
 X509 *cert_cache_parse(struct slice pem);
 int cert_cache_read(const char *path, X509 **ret);
+/* The same for a file that holds the key too. It returns -EBADMSG if the key is missing or cut. */
+int cert_cache_read_identity(const char *path, X509 **ret);
 
 #endif

@@ -198,17 +198,25 @@ int vault_try_shares(struct fleet *f, const struct json *shares, struct err *e)
     /* The shares of two tasks must not be mixed in one attempt. */
     cleanup_shared_lock int lock = fleet_lock_shared("unseal", TIMEOUT_MS, e);
     int r = lock < 0 ? lock : vault_state(f, NULL, e);
+    int64_t given = 0;
 
     if (r < 0 || r == VAULT_UNSEALED)
         return r;
     json_set_cstr(reset, "reset", json_bool(&f->a, true));
     r = r == VAULT_UNINITIALIZED ? join_raft(f, e) : 0;
     r = r ?: vault_call_anonymous(f, "PUT", "sys/unseal", reset, NULL, e);
+    /* vault's TPM or an operator may unseal it at any moment. It then refuses the reset, or is
+     * unsealed before it has enough of these shares. */
+    if (r == ERR_USAGE && vault_state(f, NULL, &(struct err){0}) == VAULT_UNSEALED)
+        return VAULT_UNSEALED;
     json_each (share, shares) {
         const struct json *body = text_object(&f->a, "key", text_copy(&f->a, share->text), NULL);
         r = r ?: vault_call_anonymous(f, "PUT", "sys/unseal", body, &status, e);
-        if (r < 0 || !json_get_bool(status, "sealed", true))
+        if (r < 0)
             return r;
+        given++;
+        if (!json_get_bool(status, "sealed", true))
+            return given < json_get_i64(status, "t", 0) ? VAULT_UNSEALED : 0;
     }
     if (r < 0)
         return r;

@@ -51,8 +51,8 @@ int vault_is_active(struct fleet *f, struct err *e);
 /* Unseals vault with an array of shares. A node with Raft storage that has no data first joins the
  * other servers. ERR_USAGE means that the shares are wrong or too few. */
 int vault_unseal(struct fleet *f, const struct json *shares, struct err *e);
-/* Like vault_unseal, but returns VAULT_UNSEALED if no shares were needed, so that 0 proves the
- * shares right. */
+/* Like vault_unseal, but returns VAULT_UNSEALED if vault has not needed the shares. Neither result
+ * proves them right, as root_token_prove_shares does. */
 int vault_try_shares(struct fleet *f, const struct json *shares, struct err *e);
 /* Asks the operator for that many shares, at the terminal or as lines of standard input. */
 int vault_ask_shares(struct fleet *f, unsigned n, struct json **ret, struct err *e);

@@ -18,8 +18,12 @@
 
 int recover_needs_certificates(struct fleet *f, struct err *e)
 {
-    if (f->stage != STAGE_MEMBER || f->roster.settings.storage != STORAGE_ETCD)
+    if (f->stage != STAGE_MEMBER)
         return 0;
+    /* A vault with Raft storage serves with an expired certificate, but cannot start without one.
+     */
+    if (f->roster.settings.storage != STORAGE_ETCD)
+        return cert_is_lost(f, identity_find("vault"));
     int usable = cert_is_usable(f, identity_find("etcd"), e);
     if (usable > 0)
         usable = cert_is_usable(f, identity_find("vault"), e);
@@ -59,13 +63,6 @@ static int restore_logins(struct fleet *f, const struct recovery *how, struct er
     return r ?: vault_log_in(f, e);
 }
 
-/* Returns 0, ERR_USAGE if these are not the keys in force, or a failure. Having unsealed a vault is
- * no proof, because a Raft node that has missed a rekey opens with the old keys. */
-static int prove_shares(struct fleet *f, const struct json *shares, struct err *e)
-{
-    return root_token_make(f, shares, e) ?: root_token_revoke(f, e);
-}
-
 /* Stores the operator's unseal keys in vault if it has none, or only those from before a rekey. */
 static int store_shares(struct fleet *f, const struct recovery *how, struct err *e)
 {
@@ -76,14 +73,14 @@ static int store_shares(struct fleet *f, const struct recovery *how, struct err 
         return MIN(r, 0);
     r = vault_get_shares(f, &stored, e);
     const bool has_none = r == ERR_PERMISSION_DENIED;
-    r = r ?: prove_shares(f, stored, e);
+    r = r ?: root_token_prove_shares(f, stored, e);
     if (!has_none && r != ERR_USAGE)
         return r ?: vault_put_shares(f, stored, e);
     const struct json *shares = NULL;
     r = how->get_shares(f, how->ctx, &shares, e);
     if (r < 0)
         return r;
-    r = prove_shares(f, shares, e);
+    r = root_token_prove_shares(f, shares, e);
     if (r == ERR_USAGE)
         return err_wrap(e, r, "vault has refused the keys, so they were not stored");
     r = r ?: vault_put_shares(f, shares, e);

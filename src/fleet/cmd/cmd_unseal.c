@@ -12,6 +12,8 @@
  * quorum. */
 #define START_WAIT_S  30
 #define ACTIVE_WAIT_S 30
+/* A vault that is opening, as by its TPM, takes no keys and still counts as sealed. */
+#define OPENING_WAIT_S 5
 
 struct options {
     bool force;
@@ -149,7 +151,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
         }
         /* After a temporary CA was shared, each server that responds is still starting its vault,
          * so the unsealing is retried. */
-        const unsigned wait_s = has_temporary_ca && !reports[i].failure ? START_WAIT_S : 0;
+        const unsigned wait_s = reports[i].failure ? 0
+                                : has_temporary_ca ? START_WAIT_S
+                                                   : OPENING_WAIT_S;
         const int result = is_unsealed(&reports[i]) ? VAULT_UNSEALED
                                                     : fleet_retry(f, wait_s, unseal_one,
                                                                   &(struct delivery){m, shares}, e);

@@ -129,16 +129,28 @@ int auto_unseal_check_copy(struct fleet *f, struct err *e)
     return is_current(f, shares) ? 0 : err_say(e, ERR_SEALED, "it has no current copy of the keys");
 }
 
+/* A copy that is encrypted, or may have been, is never replaced by a clear one, because the TPM may
+ * only be late, or turned off by mistake. */
+static int check_clear_copy(struct fleet *f, struct err *e)
+{
+    struct json *old = NULL;
+    const int r = fleet_read_json(f, AUTO_UNSEAL_FILE, &old, &(struct err){0});
+
+    if (r == -ENOENT || (r == 0 && !json_get(old, "encrypted")))
+        return 0;
+    return err_say(e, ERR_CONFIG,
+                   "%s; to keep the keys in clear, set " AUTO_UNSEAL_KEY
+                   " to false and then to true",
+                   r == 0 ? "the TPM is gone"
+                          : AUTO_UNSEAL_FILE " cannot be read, and this server has no TPM");
+}
+
 static int save(struct fleet *f, const struct json *shares, struct err *e)
 {
     struct json *copy = json_obj(&f->a);
 
-    /* An encrypted copy is never replaced by a clear one, because the TPM may only be late, or
-     * turned off by mistake. */
-    if (!has_tpm() && is_encrypted(f))
-        return err_say(e, ERR_CONFIG,
-                       "the TPM is gone; to keep the keys in clear instead, set " AUTO_UNSEAL_KEY
-                       " to false and then to true");
+    if (!has_tpm() && check_clear_copy(f, e) < 0)
+        return ERR_CONFIG;
     json_set_cstr(copy, "keys", json_clone(&f->a, shares));
     if (has_tpm() && encrypt_with_tpm(f, json_text(&f->a, shares), &copy, e) < 0)
         return err_wrap(e, ERR_CONFIG, "seal the unseal keys with the TPM");

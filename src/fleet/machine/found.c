@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/out_file.h"
+#include "fleet/backup/root_token.h"
 #include "fleet/client/etcd.h"
 #include "fleet/client/vault.h"
 #include "fleet/cluster/access.h"
@@ -143,10 +144,24 @@ static int take_keys(struct fleet *f, unsigned threshold, struct json **ret, str
     return 0;
 }
 
+/* A vault that is unsealed already, as when the command is typed again, checks no keys. Those that
+ * the operator has typed are therefore proven before they are stored. */
+static int unseal(struct fleet *f, const struct json *shares, struct err *e)
+{
+    const char *root_token = f->vault_token;
+    int r = vault_try_shares(f, shares, e);
+
+    if (r != VAULT_UNSEALED || access(KEYS_FILE, F_OK) == 0)
+        return MIN(r, 0);
+    r = root_token_prove_shares(f, shares, e);
+    f->vault_token = root_token;
+    return r == ERR_USAGE ? err_wrap(e, r, "vault has refused the keys") : r;
+}
+
 static int set_up_vault(struct fleet *f, void *shares, struct err *e)
 {
     const char *cert = NULL;
-    int r = vault_unseal(f, shares, e) ?: audit_log_enable(f, e) ?: access_set_up_vault(f, e);
+    int r = unseal(f, shares, e) ?: audit_log_enable(f, e) ?: access_set_up_vault(f, e);
 
     if (r == 0 && !*f->roster.settings.issuer)
         r = ca_import(f, e) ?: fleet_save_roster(f, e);

@@ -156,7 +156,7 @@ static bool needs_renewal(struct fleet *f, const struct identity *id, X509 *flee
     X509 *issuer = id->kubernetes ? kube_ca : fleet_ca;
     cleanup_x509 X509 *cert = NULL;
 
-    return !issuer || cert_cache_read(identity_file(&f->a, id), &cert) < 0 ||
+    return !issuer || cert_cache_read_identity(identity_file(&f->a, id), &cert) < 0 ||
            X509_check_issued(issuer, cert) != X509_V_OK || lacks_address(f, id, cert) ||
            identity_is_due(schedule_of(f, id), x509_time_s(X509_get0_notBefore(cert)),
                            x509_time_s(X509_get0_notAfter(cert)), now_s);
@@ -227,16 +227,30 @@ static bool is_current(const X509 *cert)
     return v.not_before_s <= fleet_now_s() && fleet_now_s() < v.not_after_s;
 }
 
+static bool is_lost(int read_result)
+{
+    return read_result == -ENOENT || read_result == -EBADMSG;
+}
+
+bool cert_is_lost(struct fleet *f, const struct identity *id)
+{
+    cleanup_x509 X509 *cert = NULL;
+
+    return is_lost(cert_cache_read_identity(identity_file(&f->a, id), &cert));
+}
+
 int cert_is_usable(struct fleet *f, const struct identity *id, struct err *e)
 {
     const char *path = identity_file(&f->a, id);
     cleanup_x509_chain STACK_OF(X509) *cas =
         x509_read_chain_pem(slice_str(f -> roster.settings.ca));
     cleanup_x509 X509 *cert = NULL;
-    const int r = cert_cache_read(path, &cert);
+    const int r = cert_cache_read_identity(path, &cert);
 
+    if (is_lost(r))
+        return 0;
     if (r < 0 || !cas)
-        return r == -ENOENT ? 0 : err_set(e, r ?: ERR_MALFORMED, "check %s", path);
+        return err_set(e, r ?: ERR_MALFORMED, "check %s", path);
     for (int i = 0; is_current(cert) && i < sk_X509_num(cas); i++)
         if (X509_check_issued(sk_X509_value(cas, i), cert) == X509_V_OK)
             return is_current(sk_X509_value(cas, i));
@@ -251,7 +265,7 @@ static const char *reason_to_keep(struct fleet *f, const struct identity *id, X5
     const int64_t skew_s = identity_issued_s(cert_validity(fresh)) - now_s;
     cleanup_x509 X509 *old = NULL;
 
-    if (cert_cache_read(identity_file(&f->a, id), &old) < 0 || !is_trusted(s, id, old))
+    if (cert_cache_read_identity(identity_file(&f->a, id), &old) < 0 || !is_trusted(s, id, old))
         return NULL;
     if (!is_trusted(s, id, fresh))
         return "the old ones are kept, because this machine does not trust the CA of the new ones";
@@ -306,6 +320,9 @@ static int reload(struct fleet *f, const char *unit, struct err *e)
 
     if (r == 0 && strcmp(state, "activating") == 0)
         return unit_queue(f, UNIT_TRY_RESTART, unit, e);
+    /* A reload would cancel the stop, and the next start reads the new file anyway. */
+    if (r == 0 && strcmp(state, "deactivating") == 0)
+        return 0;
     r = r ?: unit_is_running(f, unit, e);
     return r <= 0 ? r : unit_do(f, UNIT_RELOAD_OR_RESTART, unit, UNIT_WAIT_S, e);
 }

@@ -41,8 +41,10 @@ typedef int cert_signer(struct fleet *f, const struct json *csrs, struct json **
  * certificate would serve worse than the old one, that stays, and the result is ERR_UNAVAILABLE for
  * half a minute. */
 int cert_renew(struct fleet *f, cert_signer *sign, struct err *e);
+/* Whether the identity's file is missing or damaged. One that cannot be read is not lost. */
+bool cert_is_lost(struct fleet *f, const struct identity *id);
 /* Returns 1 if the identity's certificate is from one of the fleet's CAs and both are valid now, 0
- * if not or if it is missing, or the failure to read it. It is not for those of Kubernetes. */
+ * if not or if it is lost, or the failure to read it. It is not for those of Kubernetes. */
 int cert_is_usable(struct fleet *f, const struct identity *id, struct err *e);
 /* Replaces one certificate, whatever it is, by one from that CA's certificate and key. */
 int cert_replace(struct fleet *f, const struct identity *id, const char *ca_bundle, struct err *e);

@@ -68,7 +68,7 @@ static struct cert_fact observe_certificate(struct fleet *f, const struct identi
     const char *path = identity_file(&f->a, id), *ca = NULL;
     cleanup_x509 X509 *cert = NULL;
 
-    if (cert_cache_read(path, &cert) < 0)
+    if (cert_cache_read_identity(path, &cert) < 0)
         return (struct cert_fact){id->name, text_fmt(&f->a, "%s cannot be read", path)};
     for (int i = 0; i < sk_X509_num(cas); i++)
         if (X509_check_issued(sk_X509_value(cas, i), cert) == X509_V_OK)

@@ -1,0 +1,119 @@
+/* Unsealing, against a model of vault that its TPM may unseal between any two requests. */
+#include "fleet/client/vault.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+
+#include <cmocka.h>
+#include <openssl/x509.h>
+
+#include "fleet/client/https.h"
+
+#define THRESHOLD 3
+#define NEVER     (-1)
+
+static struct model {
+    int requests, unseals_itself_at, progress;
+    bool is_unsealed, has_wrong_share;
+} vault;
+
+static const char *take(const struct json *body)
+{
+    if (json_get_bool(body, "reset", false)) {
+        vault.progress = 0;
+        return vault.is_unsealed ? "vault is unsealed" : NULL;
+    }
+    if (vault.is_unsealed)
+        return NULL;
+    vault.has_wrong_share |= !slice_eq_str(json_get_str(body, "key"), "right");
+    if (++vault.progress < THRESHOLD)
+        return NULL;
+    vault.progress = 0;
+    vault.is_unsealed = !vault.has_wrong_share;
+    return vault.has_wrong_share ? "invalid key" : NULL;
+}
+
+int __wrap_https_send(struct fleet *f, const struct https_request *rq, struct json **ret,
+                      struct err *e);
+int __wrap_cert_cache_read(const char *path, X509 **ret);
+const char *__wrap_cert_fingerprint(struct fleet *f, const X509 *cert);
+int __wrap_fleet_lock_shared(const char *name, unsigned wait_ms, struct err *e);
+void __wrap_fleet_unlock_shared(const int *lock);
+
+int __wrap_https_send(struct fleet *f, const struct https_request *rq, struct json **ret,
+                      struct err *e)
+{
+    vault.is_unsealed |= vault.requests++ == vault.unseals_itself_at;
+    const char *refusal = rq->body ? take(rq->body) : NULL;
+
+    *ret = json_obj(&f->a);
+    if (refusal) {
+        json_set_cstr(*ret, "errors", json_arr(&f->a));
+        json_add(json_get(*ret, "errors"), json_cstr(&f->a, refusal));
+        return 400;
+    }
+    json_set_cstr(*ret, "initialized", json_bool(&f->a, true));
+    json_set_cstr(*ret, "sealed", json_bool(&f->a, !vault.is_unsealed));
+    json_set_cstr(*ret, "t", json_i64(&f->a, THRESHOLD));
+    json_set_cstr(*ret, "progress", json_i64(&f->a, vault.progress));
+    return 200;
+}
+
+int __wrap_cert_cache_read(const char *path, X509 **ret)
+{
+    *ret = NULL;
+    return 0;
+}
+
+const char *__wrap_cert_fingerprint(struct fleet *f, const X509 *cert)
+{
+    return "";
+}
+
+int __wrap_fleet_lock_shared(const char *name, unsigned wait_ms, struct err *e)
+{
+    return 0;
+}
+
+void __wrap_fleet_unlock_shared(const int *lock) {}
+
+static int try_shares(const char *share, int unseals_itself_at)
+{
+    cleanup_fleet struct fleet f;
+    struct err e = {0};
+
+    fleet_init(&f);
+    f.self.name = f.self.key = "a";
+    vault = (struct model){.unseals_itself_at = unseals_itself_at};
+    struct json *shares = json_arr(&f.a);
+    for (int i = 0; i < THRESHOLD; i++)
+        json_add(shares, json_cstr(&f.a, share));
+    return vault_try_shares(&f, shares, &e);
+}
+
+static void only_the_right_shares_unseal(void **state)
+{
+    assert_int_equal(try_shares("right", NEVER), 0);
+    assert_true(vault.is_unsealed);
+    assert_int_equal(try_shares("wrong", NEVER), ERR_USAGE);
+    assert_false(vault.is_unsealed);
+}
+
+/* The requests are the status, the reset and the shares. Before the last share, nobody can tell. */
+static void a_vault_that_unseals_itself_neither_refuses_nor_proves_the_shares(void **state)
+{
+    for (int request = 0; request < 2 + THRESHOLD - 1; request++) {
+        assert_int_equal(try_shares("right", request), VAULT_UNSEALED);
+        assert_int_equal(try_shares("wrong", request), VAULT_UNSEALED);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(only_the_right_shares_unseal),
+        cmocka_unit_test(a_vault_that_unseals_itself_neither_refuses_nor_proves_the_shares),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
