@@ -113,6 +113,7 @@ static void folders_of_any_depth_are_removed(void **state)
     int at = top;
 
     for (int i = 0; i < 3000; i++) {
+        assert(at >= 0);
         assert_int_equal(mkdirat(at, i % 7 ? "a" : ".removed-0", 0700), 0);
         int next = openat(at, i % 7 ? "a" : ".removed-0", O_RDONLY | O_DIRECTORY);
         if (at != top)
@@ -255,6 +256,7 @@ static void a_large_file_is_emptied_only_by_its_last_user(void **state)
         cleanup_close int reader = openat(dir, "large", O_RDONLY);
         struct stat st;
 
+        assert(fd >= 0 && path >= 0);
         assert_int_equal(ftruncate(fd, size), 0);
         if (other != READER)
             close(take_fd(&reader));
@@ -272,8 +274,10 @@ static void a_listing_tells_its_end_from_a_failure(void **state)
     int failure = 0;
 
     assert_int_equal(file_make_dirs(dir, "listed/only", 0700), 0);
-    DIR *listed = fdopendir(file_open_subdir(dir, "listed"));
-    assert_non_null(listed);
+    const int fd = file_open_subdir(dir, "listed");
+    assert(fd >= 0);
+    DIR *listed = fdopendir(fd);
+    assert(listed);
     errno = EPERM;
     assert_string_equal(file_next_entry(listed, &failure)->d_name, "only");
     assert_null(file_next_entry(listed, &failure));
@@ -281,7 +285,8 @@ static void a_listing_tells_its_end_from_a_failure(void **state)
 
     /* The descriptor is replaced by one that cannot be listed. */
     cleanup_close int other = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    assert_int_equal(dup2(other, dirfd(listed)), dirfd(listed));
+    assert(other >= 0);
+    assert_int_equal(dup2(other, fd), fd);
     assert_null(file_next_entry(listed, &failure));
     assert_int_equal(failure, -ENOTDIR);
     failure = -EPERM;

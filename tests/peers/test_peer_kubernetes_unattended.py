@@ -154,6 +154,7 @@ def test_the_signing_keys_come_back_from_a_servers_copy(site):
     before = site.fleet.vault(site.a, "read -format=json -field=data stead/kubernetes")
     site.a.sh("cp /etc/stead/pki/kube-accounts.pem /root; : >/etc/stead/pki/kube-accounts.pem")
     assert "holds no key" not in site.a.sh("stead backup 2>&1; stead repair 2>&1")
+    site.a.sh("cmp /root/kube-accounts.pem /etc/stead/pki/kube-accounts.pem; : >/etc/stead/pki/kube-accounts.pem")
     site.fleet.vault(site.a, "delete stead/kubernetes")
     assert "kube-accounts.pem holds no key" in site.a.sh("stead backup 2>&1")
     site.a.sh("cp /root/kube-accounts.pem /etc/stead/pki; stead backup")

@@ -75,7 +75,9 @@ int __wrap_fleet_lock_shared(const char *name, unsigned wait_ms, struct err *e)
     return 0;
 }
 
-void __wrap_fleet_unlock_shared(const int *lock) {}
+void __wrap_fleet_unlock_shared(const int *lock)
+{
+}
 
 static int try_shares(const char *share, int unseals_itself_at)
 {

@@ -84,7 +84,7 @@ int kubernetes_create_addons(struct fleet *f, const char *names, struct err *e);
 int kubernetes_delete_addons(struct fleet *f, const char *names, struct err *e);
 
 /* Stores this server's copies of the keys of service accounts and of the signer, if vault lacks
- * them. */
+ * them. A damaged copy is replaced by vault's. */
 int kubernetes_restore_keys(struct fleet *f, struct err *e);
 
 /* To systemd, Kubernetes' programs are active from the moment they are executed. These ask the API

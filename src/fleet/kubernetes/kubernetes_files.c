@@ -107,7 +107,7 @@ int kubernetes_restore_keys(struct fleet *f, struct err *e)
     if (r == 0 && s->kubernetes.addons)
         r = read_key_copy(f, SIGNER_FILE, &signer, e);
     if (r == ERR_MALFORMED)
-        return check_vault_has_keys(f, e);
+        return check_vault_has_keys(f, e) ?: write_keys(f, e);
     return r == -ENOENT ? 0 : r ?: secrets_put_keys(f, key, signer, e);
 }
 
