@@ -7,6 +7,13 @@
 #ifndef CLIENT_PREFIX_CORE_TESTING_H
 #define CLIENT_PREFIX_CORE_TESTING_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
 #include "etcd-client/cache/prefix_core.h"
 #include "wire/pb/pb.h"
 

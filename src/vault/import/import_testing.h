@@ -16,6 +16,12 @@
 #ifndef VAULT_IMPORT_IMPORT_TESTING_H
 #define VAULT_IMPORT_IMPORT_TESTING_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
 #include <sys/mman.h>
 
 #include "base/base64.h"

@@ -3,8 +3,13 @@
 #ifndef VAULT_STORE_RESIDENT_TESTING_H
 #define VAULT_STORE_RESIDENT_TESTING_H
 
-#include <assert.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
 #include <stdint.h>
+
+#include <cmocka.h>
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

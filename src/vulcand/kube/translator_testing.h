@@ -2,6 +2,13 @@
 #ifndef VULCAND_KUBE_TRANSLATOR_TESTING_H
 #define VULCAND_KUBE_TRANSLATOR_TESTING_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
 #include "vulcand/expr/request_testing.h"
 #include "vulcand/kube/check.h"
 #include "vulcand/kube/rules.h"

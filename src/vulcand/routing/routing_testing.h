@@ -2,6 +2,13 @@
 #ifndef VULCAND_ROUTING_ROUTING_TESTING_H
 #define VULCAND_ROUTING_ROUTING_TESTING_H
 
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
 #include "vulcand/expr/request_testing.h"
 #include "vulcand/routing/live.h"
 
