@@ -209,7 +209,6 @@ static int mount_id(int fd, uint64_t *ret)
     return 0;
 }
 
-/* Mounts are compared, not devices: a bind mount has the device of the file system it shows. */
 struct dirent *file_next_entry(DIR *dir, int *failure)
 {
     for (;;) {
@@ -222,6 +221,7 @@ struct dirent *file_next_entry(DIR *dir, int *failure)
     }
 }
 
+/* Mounts are compared, not devices: a bind mount has the device of the file system it shows. */
 int file_open_subdir(int dirfd, const char *name)
 {
     cleanup_close int fd = openat(dirfd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);

@@ -20,8 +20,7 @@ int recover_needs_certificates(struct fleet *f, struct err *e)
 {
     if (f->stage != STAGE_MEMBER)
         return 0;
-    /* A vault with Raft storage serves with an expired certificate, but cannot start without one.
-     */
+    /* A vault with Raft storage serves with an expired certificate, but needs one to start. */
     if (f->roster.settings.storage != STORAGE_ETCD)
         return cert_is_lost(f, identity_find("vault"));
     int usable = cert_is_usable(f, identity_find("etcd"), e);

@@ -78,15 +78,13 @@ int config_copy_secrets(struct fleet *f, struct err *e)
     int r = lock < 0 ? lock : registry_get_settings(f, &s, e);
     if (r < 0)
         return r;
-    /* A copy that is missing or damaged is made anew. One that cannot be read may still be whole.
-     */
+    /* A missing or damaged copy is made anew. One that cannot be read may still be whole. */
     struct json *copy = NULL;
-    r = fleet_read_json(f, SECRETS_FILE, &copy, e);
-    if (r == -ENOENT || r == ERR_MALFORMED)
+    const int loaded = fleet_read_json(f, SECRETS_FILE, &copy, e);
+    if (loaded == -ENOENT || loaded == ERR_MALFORMED)
         copy = json_obj(&f->a);
-    else if (r < 0)
-        return r;
-    r = 0;
+    else if (loaded < 0)
+        return loaded;
     for (const struct config_key *k = config_keys; k->name; k++) {
         struct err why = {0};
         if (k->secret && copy_secret(f, &s, k->name, copy, &why) < 0)
