@@ -225,12 +225,13 @@ def test_the_only_server_needs_only_the_keys_after_damage_to_a_certificates_file
         a = machines.boot("a")
         fleet = Fleet(a, "--services=none", f"--vault-storage={storage}")
         # The first size empties the file, and the second cuts its key.
-        for name, size in ("etcd", "0"), ("vault", "0"), ("vault", "-40"):
+        for name, size in ("etcd", "0"), ("vault", "0"), ("vault", "-40"), ("agent", "0"):
             a.sh(f"systemctl stop stead-fleet; truncate -s {size} /etc/stead/pki/{name}.pem")
             a.poweroff()
             a.boot()
             fleet.unseal(a)
-            a.until(f"stead ready && openssl pkey -noout -in /etc/stead/pki/{name}.pem")
+            a.until(f"cd /etc/stead/pki; stead ready && openssl pkey -noout -in {name}.pem && openssl verify -CAfile ca.pem {name}.pem")
+        a.until("stead status")
 
 
 def test_the_only_server_restores_its_own_user_in_etcd(alone: Site) -> None:

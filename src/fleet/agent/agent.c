@@ -281,6 +281,19 @@ static int start_proxy(struct agent *agent, struct proxy *p, uint16_t port, stru
     return tcp_proxy_start(&agent->loop, &p->conf, &p->running, e);
 }
 
+/* The agent cannot start without its certificate, and only it renews that. So the machine's own
+ * one, which has the same key, takes the place of a lost one until the first renewal. */
+static int replace_lost_certificate(struct fleet *f, const char *file, struct err *e)
+{
+    const char *text = NULL;
+
+    if (f->self.role != ROLE_SERVER || !cert_is_lost(f, identity_find("agent")))
+        return 0;
+    log_warn("agent", "replacing a missing or damaged certificate", LOG_STR("file", file));
+    return fleet_read_file(f, MACHINE_FILE, &text, e)
+               ?: fleet_write_file(f, file, text, 0600, NULL, e);
+}
+
 static int start_server(struct agent *agent, struct err *e)
 {
     struct fleet *f = &agent->view;
@@ -307,9 +320,9 @@ static int start_server(struct agent *agent, struct err *e)
             "%s, the address of the fleet's %s. If the address has changed for good, type 'stead "
             "move'. If this is a copy of that machine's disk, type 'stead leave --local'",
             e->msg, f->self.name);
-    return tls_server_context(&files, &agent->tls, e)
-               ?: io_server_new(&conf, &agent->server, e)
-               ?: io_server_listen(agent->server, f->self.address, PORT_AGENT, agent->tls, NULL, e);
+    int r = replace_lost_certificate(f, file, e) ?: tls_server_context(&files, &agent->tls, e);
+    r = r ?: io_server_new(&conf, &agent->server, e);
+    return r ?: io_server_listen(agent->server, f->self.address, PORT_AGENT, agent->tls, NULL, e);
 }
 
 static int run_agent(struct fleet *unused, const void *options, char **args, struct err *e)

@@ -15,6 +15,7 @@
 static struct model {
     int requests, unseals_itself_at, progress;
     bool is_unsealed, has_wrong_share;
+    bool is_slow; /* Once unsealed, it still says for a while that it is sealed. */
 } vault;
 
 static const char *take(const struct json *body)
@@ -23,8 +24,10 @@ static const char *take(const struct json *body)
         vault.progress = 0;
         return vault.is_unsealed ? "vault is unsealed" : NULL;
     }
-    if (vault.is_unsealed)
+    if (vault.is_unsealed) {
+        vault.progress = 0;
         return NULL;
+    }
     vault.has_wrong_share |= !slice_eq_str(json_get_str(body, "key"), "right");
     if (++vault.progress < THRESHOLD)
         return NULL;
@@ -53,7 +56,7 @@ int __wrap_https_send(struct fleet *f, const struct https_request *rq, struct js
         return 400;
     }
     json_set_cstr(*ret, "initialized", json_bool(&f->a, true));
-    json_set_cstr(*ret, "sealed", json_bool(&f->a, !vault.is_unsealed));
+    json_set_cstr(*ret, "sealed", json_bool(&f->a, !vault.is_unsealed || vault.is_slow));
     json_set_cstr(*ret, "t", json_i64(&f->a, THRESHOLD));
     json_set_cstr(*ret, "progress", json_i64(&f->a, vault.progress));
     return 200;
@@ -79,14 +82,14 @@ void __wrap_fleet_unlock_shared(const int *lock)
 {
 }
 
-static int try_shares(const char *share, int unseals_itself_at)
+static int try_shares(const char *share, int unseals_itself_at, bool is_slow)
 {
     cleanup_fleet struct fleet f;
     struct err e = {0};
 
     fleet_init(&f);
     f.self.name = f.self.key = "a";
-    vault = (struct model){.unseals_itself_at = unseals_itself_at};
+    vault = (struct model){.unseals_itself_at = unseals_itself_at, .is_slow = is_slow};
     struct json *shares = json_arr(&f.a);
     for (int i = 0; i < THRESHOLD; i++)
         json_add(shares, json_cstr(&f.a, share));
@@ -95,9 +98,9 @@ static int try_shares(const char *share, int unseals_itself_at)
 
 static void only_the_right_shares_unseal(void **state)
 {
-    assert_int_equal(try_shares("right", NEVER), 0);
+    assert_int_equal(try_shares("right", NEVER, false), 0);
     assert_true(vault.is_unsealed);
-    assert_int_equal(try_shares("wrong", NEVER), ERR_USAGE);
+    assert_int_equal(try_shares("wrong", NEVER, false), ERR_USAGE);
     assert_false(vault.is_unsealed);
 }
 
@@ -105,8 +108,9 @@ static void only_the_right_shares_unseal(void **state)
 static void a_vault_that_unseals_itself_neither_refuses_nor_proves_the_shares(void **state)
 {
     for (int request = 0; request < 2 + THRESHOLD - 1; request++) {
-        assert_int_equal(try_shares("right", request), VAULT_UNSEALED);
-        assert_int_equal(try_shares("wrong", request), VAULT_UNSEALED);
+        assert_int_equal(try_shares("right", request, false), VAULT_UNSEALED);
+        assert_int_equal(try_shares("wrong", request, false), VAULT_UNSEALED);
+        assert_int_equal(try_shares("right", request, true), ERR_UNAVAILABLE);
     }
 }
 

@@ -204,11 +204,15 @@ int vault_try_shares(struct fleet *f, const struct json *shares, struct err *e)
         return r;
     json_set_cstr(reset, "reset", json_bool(&f->a, true));
     r = r == VAULT_UNINITIALIZED ? join_raft(f, e) : 0;
-    r = r ?: vault_call_anonymous(f, "PUT", "sys/unseal", reset, NULL, e);
-    /* vault's TPM or an operator may unseal it at any moment. It then refuses the reset, or is
-     * unsealed before it has enough of these shares. */
-    if (r == ERR_USAGE && vault_state(f, NULL, &(struct err){0}) == VAULT_UNSEALED)
-        return VAULT_UNSEALED;
+    if (r < 0)
+        return r;
+    /* vault's TPM or an operator may unseal it at any moment. It then refuses the reset, already
+     * while its status says sealed, or is unsealed before it has enough of these shares. */
+    r = vault_call_anonymous(f, "PUT", "sys/unseal", reset, NULL, e);
+    if (r == ERR_USAGE)
+        return vault_state(f, NULL, &(struct err){0}) == VAULT_UNSEALED
+                   ? VAULT_UNSEALED
+                   : err_say(e, ERR_UNAVAILABLE, "vault is being unsealed");
     json_each (share, shares) {
         const struct json *body = text_object(&f->a, "key", text_copy(&f->a, share->text), NULL);
         r = r ?: vault_call_anonymous(f, "PUT", "sys/unseal", body, &status, e);

@@ -8,8 +8,8 @@
 
 #include "fleet/fleet.h"
 
-/* Returns 1 if this server's vault cannot reach its storage with the certificates that it and etcd
- * have, 0, or a failure. temporary_ca_share then helps. */
+/* Returns 1 if this server's vault cannot start, or cannot reach its storage, with the certificates
+ * that it and etcd have, 0, or a failure. temporary_ca_share then helps. */
 int recover_needs_certificates(struct fleet *f, struct err *e);
 
 struct recovery {

@@ -106,8 +106,11 @@ int kubernetes_restore_keys(struct fleet *f, struct err *e)
     int r = read_key_copy(f, ACCOUNT_KEY_FILE, &key, e);
     if (r == 0 && s->kubernetes.addons)
         r = read_key_copy(f, SIGNER_FILE, &signer, e);
-    if (r == ERR_MALFORMED)
-        return check_vault_has_keys(f, e) ?: write_keys(f, e);
+    if (r == ERR_MALFORMED) {
+        r = check_vault_has_keys(f, e) ?: write_keys(f, e);
+        /* The timer's backup may not write below /etc, and needs only vault's keys. */
+        return r == -EROFS ? 0 : r;
+    }
     return r == -ENOENT ? 0 : r ?: secrets_put_keys(f, key, signer, e);
 }
 

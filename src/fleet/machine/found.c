@@ -153,7 +153,7 @@ static int unseal(struct fleet *f, const struct json *shares, struct err *e)
 
     if (r != VAULT_UNSEALED || access(KEYS_FILE, F_OK) == 0)
         return MIN(r, 0);
-    r = root_token_prove_shares(f, shares, e);
+    r = root_token_revoke(f, e) ?: root_token_prove_shares(f, shares, e);
     f->vault_token = root_token;
     return r == ERR_USAGE ? err_wrap(e, r, "vault has refused the keys") : r;
 }

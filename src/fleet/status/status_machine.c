@@ -208,12 +208,13 @@ static void judge_report(struct judge *j, struct json *row, const struct report 
         add_problem(j, row, r->machine, c->vault.warning,
                     status_advice(c->vault.warning) ?: ASK_DOCTOR);
     /* A failure of the agent's rounds is shown only if there is no other problem, because most
-     * problems make rounds fail. */
-    if (c->agent_problem && !own->n && j->quorum && j->vault_serves)
+     * problems make rounds fail. It may be outdated, so it does not hide the warning. */
+    const bool has_problem = own->n != 0;
+    if (c->agent_problem && !has_problem && j->quorum && j->vault_serves)
         add_problem(j, row, r->machine,
                     text_fmt(j->a, "the agent's work fails: %s", c->agent_problem),
                     status_advice(c->agent_problem) ?: ASK_DOCTOR);
-    if (c->warning && !own->n && j->quorum)
+    if (c->warning && !has_problem && j->quorum)
         add_problem(j, row, r->machine, c->warning, status_advice(c->warning) ?: ASK_DOCTOR);
     /* A failing webhook is only a note. As a problem, it would itself be a change to send to the
      * webhook. */

@@ -213,7 +213,7 @@ static void each_state_has_its_health_and_its_advice(void **state)
         {{[3] = "'problems':['cannot reach etcd: x']"}, HEALTH_DEGRADED, {"w1: cannot reach etcd", "firewall"}},
         {{LEADERLESS("a"), OFF, OFF, "'problems':['cannot reach etcd: x']"}, HEALTH_DOWN, .not_shown = "firewall"},
         {{[3] = "'warning':'flanneld reports: x'"}, HEALTH_DEGRADED, {"w1: flanneld reports: x"}},
-        {{[3] = "'warning':'x','agent_problem':'y'"}, HEALTH_DEGRADED, {"work fails: y"}},
+        {{[3] = "'warning':'x','agent_problem':'y'"}, HEALTH_DEGRADED, {"work fails: y", "w1: x"}},
         {{ETCD("a", "a", 90000)}, HEALTH_GOOD, {"b, c: etcd is far behind"}},
         {{"'etcd':{'id':'a','leader':'a','size':81,'quota':100}"}, HEALTH_DEGRADED, {"80% of its quota"}},
         {{"'vault_warning':'vault reports: etcd is full'"},
