@@ -108,7 +108,8 @@ def test_the_rules_return_after_a_flush_a_stop_and_a_reboot(site):
     started = v.sh("systemctl show -P ActiveEnterTimestampMonotonic stead-firewall; systemctl show -P InactiveExitTimestampMonotonic stead-fleet")
     assert int(started.split()[0]) < int(started.split()[1])
     v.sh("systemctl mask --now stead-firewall")
-    assert "close the firewall" in site.a.until("! stead status")
+    # Just after the reboot, a probe may fail too.
+    site.a.until("said=$(! stead status) && grep 'close the firewall' <<<$said")
     v.sh("systemctl unmask stead-firewall")
     wait_ready(v)
     assert "found neither ufw" in refusal(v, "stead firewall --apply")
