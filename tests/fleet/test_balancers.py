@@ -45,6 +45,7 @@ def test_only_the_server_gets_the_address(site: Site) -> None:
 @pytest.mark.no_sanitizer(reason="a build with a sanitizer has no sandbox")
 @pytest.mark.skipif(LANDLOCK_ABI < 1, reason="the kernel has no Landlock")
 def test_the_units_allow_the_whole_sandbox(site: Site) -> None:
+    site.a.sh(f"stead config set floating-address {ADDRESS}")  # Beside the sanitized tests, this one runs alone.
     for unit, started in ("stead-skydns", "following etcd"), ("stead-vip", "ready"):
         site.a.until(f"journalctl -u {unit} | grep '{started}'")
         assert "left out" not in site.a.sh(f"journalctl -u {unit}")
