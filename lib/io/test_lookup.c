@@ -96,7 +96,7 @@ static int ask(const char *host, uint64_t ns)
 
 static void expect_held(unsigned n)
 {
-    for (uint64_t end = in(PATIENCE_NS); held < n && in(0) < end;)
+    for (uint64_t end = in(PATIENCE_NS); held != n && in(0) < end;)
         usleep(1000);
     assert_int_equal(held, n);
 }
@@ -128,6 +128,7 @@ static void silent_names_hold_a_bounded_number_of_threads(void **state)
 
     silent = false;
     assert_int_equal(ask("slow", PATIENCE_NS), 0);
+    expect_held(0); /* A thread that had not woken yet would be held through the next test. */
 }
 
 static void count_found(void *count, struct addrinfo *found, const char *error)
