@@ -12,20 +12,35 @@
 #define ETCD_TIMEOUT_NS NS_PER_S
 #define LOGGED_KEY_MAX  512
 
+/* systemd shows one line, so a backend's problem goes before a warning about the configuration. */
+static void show_status(const struct server *s)
+{
+    const char *shown = NULL;
+
+    for (size_t i = 0; i < BACKENDS && !shown; i++)
+        shown = s->states[i] && *s->states[i] ? s->states[i] : NULL;
+    notify_problem(shown ?: s->config_warning);
+}
+
+/* Records why the configuration in etcd is not in effect, or with NULL that it is. */
+static void report_config(struct server *s, const char *why)
+{
+    free(s->config_warning);
+    s->config_warning = why ? xasprintf("warning: %s is not in use: %s", s->config_key, why) : NULL;
+    show_status(s);
+}
+
 /* Records a backend's state. systemd is told of readiness only when all backends have reported, so
  * services that start later find their names unless a backend has failed. */
 static void report(struct server *s, enum backend backend, const char *problem)
 {
-    const char *shown = NULL;
     bool all = true;
 
     free(s->states[backend]);
     s->states[backend] = xstrdup(problem ?: "");
-    for (size_t i = 0; i < BACKENDS; i++) {
+    for (size_t i = 0; i < BACKENDS; i++)
         all &= s->states[i] != NULL;
-        shown = shown ?: s->states[i] && *s->states[i] ? s->states[i] : NULL;
-    }
-    notify_problem(shown);
+    show_status(s);
     if (all && !s->told_ready)
         notify_tell(NOTIFY_READY);
     s->told_ready = all;
@@ -75,8 +90,10 @@ static bool reconfigure(struct server *s)
         s->counters.invalid_values++;
         log_error("config", "the previous settings stay in use", LOG_STR("key", s->config_key),
                   LOG_STR("error", e.msg));
+        report_config(s, e.msg);
         return false;
     }
+    report_config(s, NULL);
     if (config)
         log_info("config", "the settings are applied", LOG_STR("key", s->config_key));
     s->handler.responder.provisional = false;
@@ -394,6 +411,7 @@ int server_run(const struct flags *flags, struct err *e)
         kube_table_deinit(&s->kube_tables[i]);
     for (size_t i = 0; i < BACKENDS; i++)
         free(s->states[i]);
+    free(s->config_warning);
     free(s->metrics_prefix);
     buf_deinit(&s->config);
     free(s->config_key);

@@ -186,6 +186,26 @@ def test_systemd_is_told_of_readiness_once_etcd_has_been_read_or_has_failed(stor
         assert systemd.recv(512).startswith(b"STATUS=127.0.0.1:") and systemd.recv(512) == b"READY=1"
 
 
+def test_systemd_is_warned_of_a_damaged_key_that_a_late_etcd_names(start, tmp_path):
+    env = {"NOTIFY_SOCKET": str(tmp_path / "notify")}
+    write_key(tmp_path / "K", 15)
+    (tmp_path / "K.private").write_text("")
+    with Server() as own, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(env["NOTIFY_SOCKET"])
+        systemd.settimeout(PATIENCE_S)
+        keys = new_keys(own.start())
+        keys.put("/config", {"dnssec": str(tmp_path / "K")})
+        own.stop()
+        s = start(keys, ready="cannot read etcd", env=env)
+        own.start()
+        told = iter(lambda: systemd.recv(512).decode(), None)
+        warning = next(line for line in told if line.startswith("STATUS=warning: "))
+        assert f"{keys.key('/config')} is not in use: dnssec '{tmp_path}/K'" in warning
+        write_key(tmp_path / "K", 15)
+        s.process.send_signal(signal.SIGHUP)
+        assert next(told) == "STATUS=" and s.dig("skydns.local", "DNSKEY").data
+
+
 def test_etcd_away(start):
     with Server() as own:
         own.start()
