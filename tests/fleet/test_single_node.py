@@ -1,4 +1,6 @@
 """A machine whose etcd and vault have data, in a fleet that is unsealed by hand."""
+import re
+
 import pytest
 
 from harness.fleet import Fleet, add_tls_host, refusal, wait_ready, wait_tls_host
@@ -67,4 +69,16 @@ def test_keys_are_checked_when_the_command_is_typed_again_and_vault_is_unsealed(
         a.sh(f"VAULT_TOKEN={token} stead vault secrets disable stead-pki/mine")
         assert "vault has refused the keys" in refusal(a, f"openssl rand -base64 32 | {init}")
         a.sh(init, stdin=key)
+        wait_ready(a)
+
+
+@pytest.mark.parametrize("storage", ["etcd", "raft"])
+def test_the_advice_for_keys_that_were_never_shown_leads_to_a_fleet(storage):
+    with Machines() as machines:
+        a, init = machines.boot("a"), f"stead init --services=none --vault-storage={storage}"
+        # Without the file, this is the state in which a SIGKILL just after vault's initialization leaves the machine.
+        assert "print vault's keys" in refusal(a, f"{init} >/dev/full")
+        a.sh("rm /run/stead-fleet/init.json")
+        a.sh(re.search(r"vault is empty: type '(.*)', and then", refusal(a, init))[1])
+        assert "Unseal Key 5" in a.sh(init)
         wait_ready(a)

@@ -114,6 +114,14 @@ static int initialize(struct fleet *f, const struct founding *how, struct err *e
     return r;
 }
 
+/* A directory is only moved aside, because it may be that of a vault which was taken over. */
+static const char *command_to_empty_vault(struct fleet *f)
+{
+    if (f->roster.settings.storage == STORAGE_ETCD)
+        return "stead etcdctl del --prefix " VAULT_ETCD_PREFIX;
+    return text_fmt(&f->a, "mv -T %s %s.unused", f->vault_dir, f->vault_dir);
+}
+
 /* Gives the unseal keys, and sets the root token. This is done once, although the step may be
  * repeated. */
 static int take_keys(struct fleet *f, unsigned threshold, struct json **ret, struct err *e)
@@ -124,13 +132,13 @@ static int take_keys(struct fleet *f, unsigned threshold, struct json **ret, str
 
     if (r == -ENOENT && found_take_root_token(f, e) == 0)
         return vault_ask_shares(f, threshold, ret, e);
-    /* In this case an earlier `stead init` has initialized vault's storage in etcd, and was killed
-     * before it had saved the keys. */
-    if (r == -ENOENT && f->roster.settings.storage == STORAGE_ETCD && !*f->roster.settings.issuer)
+    /* An earlier `stead init` may have initialized vault, and been killed before it had saved the
+     * keys. */
+    if (r == -ENOENT && !*f->roster.settings.issuer)
         return err_say(e, ERR_CONFIG,
                        "%s. If they were never shown, vault is empty: type 'systemctl stop "
-                       "stead-vault; stead etcdctl del --prefix " VAULT_ETCD_PREFIX "'",
-                       e->msg);
+                       "stead-vault; %s', and then this command again",
+                       e->msg, command_to_empty_vault(f));
     if (r == -ENOENT)
         return ERR_CONFIG;
     r = r ?: json_parse_object(&f->a, slice_str(text), &keys, e) ?: print_keys(keys, e);
