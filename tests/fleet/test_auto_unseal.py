@@ -1,13 +1,21 @@
 """With auto-unseal, a lone server returns by itself. The tests build on each other."""
+import hashlib
 import json
+import subprocess
+import types
 
 import pytest
 
 from harness.fleet import Fleet, refusal, tpms, wait_problem, wait_ready
 from harness.machines import Machines
+from harness.pki import Pki
+from harness.roster import needs_roster
+from harness.unbooted import Unbooted, own_network
+from harness.web import Answer, Web
 
 pytestmark = pytest.mark.slow
 COPY = "/var/lib/stead-fleet/auto-unseal.json"
+PORT_AGENT, PORT_VAULT = 2390, 8200
 
 
 @pytest.fixture(scope="module")
@@ -137,3 +145,30 @@ def test_leaving_removes_the_copy_and_what_interrupted_work_has_left(server):
     server.sh("cd /var/lib/stead-fleet; for dir in backup.part logs.part logs.incoming; do mkdir $dir; touch $dir/part; done")
     server.sh("stead leave --end-fleet")
     assert server.sh("ls -A /var/lib/stead-fleet") == ""
+
+
+class OpeningVault(Web):
+    """It refuses to begin an unsealing, as an open vault does, but says that it is sealed until it has refused twice."""
+
+    def answer(self, request):
+        if request.path == "/v1/sys/seal-status":
+            refused = sum(earlier.path == "/v1/sys/unseal" for earlier in self.requests)
+            return Answer(body=json.dumps({"initialized": True, "sealed": refused < 2, "t": 1}).encode())
+        return Answer(400, b'{"errors": ["vault is unsealed"]}') if request.path == "/v1/sys/unseal" else Answer(503, b"{}")
+
+
+@needs_roster
+def test_the_command_waits_for_a_vault_that_is_unsealing_itself(tmp_path):
+    """The server exists only as files, and mocks of its agent and its vault."""
+    pki = Pki(tmp_path)
+    agent_cert, agent_key = pki.issue("agent", "stead-agent", san="IP:10.0.0.1")
+    key = hashlib.sha256(subprocess.check_output(["openssl", "pkey", "-pubout", "-outform", "DER", "-in", agent_key])).hexdigest()
+    vault_cert, vault_key = pki.issue("vault", f"vault.a.{key[:8]}")
+    a = Unbooted(tmp_path, pki.ca, (vault_cert, vault_key))
+    a.join({"version": 1, "id": "1", "ca": pki.ca.read_text(), "issuer": "1", "vault_storage": "raft", "cert_ttl_s": 3600,
+            "pod_network": "10.1.0.0/16", "services": []}, [{"name": "a", "address": "10.0.0.1", "role": "server", "key": key, "voter": True}])
+    with (own_network("10.0.0.1"),
+          Web({"/v1/report": b'{"problems": []}'}, tls=types.SimpleNamespace(cert=agent_cert, key=agent_key), host="10.0.0.1", port=PORT_AGENT),
+          OpeningVault(tls=types.SimpleNamespace(cert=vault_cert, key=vault_key), port=PORT_VAULT)):
+        done = subprocess.run([*a.command, "unseal"], cwd=a.dir, input="A" * 44, capture_output=True, text=True)
+    assert (done.returncode, done.stdout) == (0, "a: unsealed\n"), done.stderr

@@ -210,6 +210,18 @@ def test_a_worker_goes_on_with_its_files(fleet_with_kubernetes):
 
 
 @pytest.mark.slow
+def test_the_timers_backup_is_complete_although_it_may_not_replace_a_damaged_signing_key(fleet_with_kubernetes):
+    """The agent is kept off, because it would replace the file."""
+    a, _ = fleet_with_kubernetes
+    key = "/etc/stead/pki/kube-accounts.pem"
+    a.sh(f"""systemctl stop stead-fleet stead-backup.timer stead-backup; cp {key} /root/key; : >{key}
+        systemctl start stead-backup; test ! -s {key}""")
+    record = json.loads(a.sh("cat /var/lib/stead-fleet/backup.json"))
+    a.sh(f"cp /root/key {key}; systemctl start stead-fleet")
+    assert record["checked_file"] == record["file"]
+
+
+@pytest.mark.slow
 def test_a_backup_with_kubernetes_is_restored_up_to_the_api_server():
     with Machines() as machines, tarfile.open(HERE / "kubernetes-server-v1.tar.xz") as sample:
         a = machines.boot("a")

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 #include <openssl/x509.h>
 
+#include "fleet/backup/root_token.h"
 #include "fleet/client/https.h"
 
 #define THRESHOLD 3
@@ -16,6 +17,7 @@ static struct model {
     int requests, unseals_itself_at, progress;
     bool is_unsealed, has_wrong_share;
     bool is_slow; /* Once unsealed, it still says for a while that it is sealed. */
+    const char *refused_path, *refusal; /* Each PUT to that path gets that message. */
 } vault;
 
 static const char *take(const struct json *body)
@@ -49,6 +51,8 @@ int __wrap_https_send(struct fleet *f, const struct https_request *rq, struct js
     vault.is_unsealed |= vault.requests++ == vault.unseals_itself_at;
     const char *refusal = rq->body ? take(rq->body) : NULL;
 
+    if (rq->body && vault.refused_path && strcmp(rq->path, vault.refused_path) == 0)
+        refusal = vault.refusal;
     *ret = json_obj(&f->a);
     if (refusal) {
         json_set_cstr(*ret, "errors", json_arr(&f->a));
@@ -114,11 +118,39 @@ static void a_vault_that_unseals_itself_neither_refuses_nor_proves_the_shares(vo
     }
 }
 
+/* Only ERR_USAGE says that the shares are wrong. The messages are those of src/vault/seal. */
+static void an_interrupted_root_generation_is_not_taken_for_wrong_shares(void **state)
+{
+    static const struct {
+        const char *path, *refusal;
+        int result;
+    } cases[] = {
+        {"/v1/sys/generate-root/attempt", "root generation already in progress", ERR_UNAVAILABLE},
+        {"/v1/sys/generate-root/update", "no root generation in progress", ERR_UNAVAILABLE},
+        {"/v1/sys/generate-root/update", "incorrect nonce supplied", ERR_UNAVAILABLE},
+        {"/v1/sys/generate-root/update", "invalid key", ERR_USAGE},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        cleanup_fleet struct fleet f;
+        struct err e = {0};
+        fleet_init(&f);
+        f.self.name = f.self.key = "a";
+        vault = (struct model){
+            .is_unsealed = true, .refused_path = cases[i].path, .refusal = cases[i].refusal};
+        struct json *shares = json_arr(&f.a);
+        json_add(shares, json_cstr(&f.a, "any"));
+        assert_int_equal(root_token_make(&f, shares, &e), cases[i].result);
+        assert_non_null(strstr(e.msg, cases[i].refusal));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_right_shares_unseal),
         cmocka_unit_test(a_vault_that_unseals_itself_neither_refuses_nor_proves_the_shares),
+        cmocka_unit_test(an_interrupted_root_generation_is_not_taken_for_wrong_shares),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
