@@ -15,7 +15,7 @@ from harness.web import Answer, Web
 
 pytestmark = pytest.mark.slow
 COPY = "/var/lib/stead-fleet/auto-unseal.json"
-PORT_AGENT, PORT_VAULT = 2390, 8200
+PORT_VAULT = 8200
 
 
 @pytest.fixture(scope="module")
@@ -159,16 +159,14 @@ class OpeningVault(Web):
 
 @needs_roster
 def test_the_command_waits_for_a_vault_that_is_unsealing_itself(tmp_path):
-    """The server exists only as files, and mocks of its agent and its vault."""
+    """The server exists only as files and a mock of its vault, so its agent does not respond."""
     pki = Pki(tmp_path)
-    agent_cert, agent_key = pki.issue("agent", "stead-agent", san="IP:10.0.0.1")
+    _, agent_key = pki.issue("agent", "stead-agent")
     key = hashlib.sha256(subprocess.check_output(["openssl", "pkey", "-pubout", "-outform", "DER", "-in", agent_key])).hexdigest()
     vault_cert, vault_key = pki.issue("vault", f"vault.a.{key[:8]}")
     a = Unbooted(tmp_path, pki.ca, (vault_cert, vault_key))
     a.join({"version": 1, "id": "1", "ca": pki.ca.read_text(), "issuer": "1", "vault_storage": "raft", "cert_ttl_s": 3600,
             "pod_network": "10.1.0.0/16", "services": []}, [{"name": "a", "address": "10.0.0.1", "role": "server", "key": key, "voter": True}])
-    with (own_network("10.0.0.1"),
-          Web({"/v1/report": b'{"problems": []}'}, tls=types.SimpleNamespace(cert=agent_cert, key=agent_key), host="10.0.0.1", port=PORT_AGENT),
-          OpeningVault(tls=types.SimpleNamespace(cert=vault_cert, key=vault_key), port=PORT_VAULT)):
+    with own_network("10.0.0.1"), OpeningVault(tls=types.SimpleNamespace(cert=vault_cert, key=vault_key), port=PORT_VAULT):
         done = subprocess.run([*a.command, "unseal"], cwd=a.dir, input="A" * 44, capture_output=True, text=True)
     assert (done.returncode, done.stdout) == (0, "a: unsealed\n"), done.stderr

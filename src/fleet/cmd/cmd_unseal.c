@@ -150,10 +150,9 @@ static int run(struct fleet *f, const void *options, char **args, struct err *e)
             continue;
         }
         /* After a temporary CA was shared, each server that responds is still starting its vault,
-         * so the unsealing is retried. */
-        const unsigned wait_s = reports[i].failure ? 0
-                                : has_temporary_ca ? START_WAIT_S
-                                                   : OPENING_WAIT_S;
+         * so the unsealing is retried. This server's vault is reached without its agent. */
+        const bool is_silent = reports[i].failure && strcmp(m->name, f->self.name) != 0;
+        const unsigned wait_s = is_silent ? 0 : has_temporary_ca ? START_WAIT_S : OPENING_WAIT_S;
         const int result = is_unsealed(&reports[i]) ? VAULT_UNSEALED
                                                     : fleet_retry(f, wait_s, unseal_one,
                                                                   &(struct delivery){m, shares}, e);
