@@ -58,4 +58,4 @@ def test_a_pod_in_a_lost_subnet_is_never_announced_and_starts_again(fleet):
 def test_nothing_is_saved_after_leaving(fleet):
     _, w = fleet
     w.sh("systemctl stop web; stead leave; test ! -e /var/lib/stead-flannel; systemctl start --no-block stead-flanneld")
-    assert "STATE_DIR=" not in w.until("grep -z FLANNELD_ /proc/$(systemctl show --value -p MainPID stead-flanneld)/environ | tr -d '\\0'")
+    assert "STATE_DIR=" not in w.until("set -o pipefail; grep -z FLANNELD_ /proc/$(systemctl show --value -p MainPID stead-flanneld)/environ | tr -d '\\0'")

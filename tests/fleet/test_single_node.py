@@ -14,7 +14,7 @@ def test_a_single_node_becomes_the_first_server_with_its_data():
         a, b = machines.boot_all("a", "b")
         for machine in a, b:
             machine.until("systemctl is-active stead-vault && stead etcdctl put k mine")
-        key, token = a.until("""export VAULT_ADDR=http://127.0.0.1:8200
+        key, token = a.until("""set -o pipefail; export VAULT_ADDR=http://127.0.0.1:8200
             stead vault operator init -key-shares=1 -key-threshold=1 | sed -n 's/^Unseal Key 1: //p; s/^Initial Root Token: //p'""").split()
         a.sh(f"""export VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN={token}
             stead vault operator unseal {key}; stead vault secrets enable -path=secret kv
@@ -59,7 +59,7 @@ def test_a_single_node_becomes_the_first_server_with_its_data():
 def test_keys_are_checked_when_the_command_is_typed_again_and_vault_is_unsealed():
     with Machines() as machines:
         a = machines.boot("a")
-        key, token = a.until("""export VAULT_ADDR=http://127.0.0.1:8200
+        key, token = a.until("""set -o pipefail; export VAULT_ADDR=http://127.0.0.1:8200
             stead vault operator init -key-shares=1 -key-threshold=1 | sed -n 's/^Unseal Key 1: //p; s/^Initial Root Token: //p'""").split()
         vault = f"VAULT_ADDR=http://127.0.0.1:8200 VAULT_TOKEN={token} stead vault"
         # The mount is in the way of the fleet's own, so the command fails after it has unsealed vault.

@@ -97,7 +97,7 @@ def test_encryption_is_turned_on_and_off_with_the_stored_secrets(site):
     assert "unfinished" not in addons(site, "--disable encryption,suspension")
     assert a.sh(STORED.format("sesame")) == "1"
     a.sh("systemctl restart stead-vault stead-kube-apiserver")
-    assert a.until("stead kubectl get secret password -o jsonpath={.data.a} | base64 -d") == "sesame"
+    assert a.until("set -o pipefail; stead kubectl get secret password -o jsonpath={.data.a} | base64 -d") == "sesame"
     site.fleet.unseal(a)
 
 
