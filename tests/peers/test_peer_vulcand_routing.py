@@ -284,8 +284,10 @@ def test_failover_and_limits(pair):
     comparison = Comparison("vulcand failover", "0.9")
     for predicate, stream in itertools.product(PREDICATES, (False, True)):
         pair.configure(settings={"FailoverPredicate": predicate, "Stream": stream})
+        # Where the original tries again, the requests have no body, because now and then it sends a later attempt without it.
+        body = b"x" if stream else b""
         for method, status in itertools.product(("GET", "POST"), ("200", "500", "502", "503", "504", "none")):
-            comparison.add(f"{'stream ' * stream}[{predicate}] {method} {status}", *pair.count(f"/,{method},Status:{status},Content-Length:1", body=b"x"))
+            comparison.add(f"{'stream ' * stream}[{predicate}] {method} {status}", *pair.count(f"/,{method},Status:{status},Content-Length:{len(body)}", body=body))
     dead = f"http://127.0.0.1:{free_port()}"
     for (name, urls), method in itertools.product({"no server": [], "a dead server": [dead], "one of two dead": [dead, pair.url]}.items(), ("GET", "POST")):
         pair.configure(urls=urls)

@@ -41,7 +41,7 @@ FORWARDING = [
 ]
 FAILOVER = [
     Difference("Without a predicate, a `GET` that fails goes to each other server once, or to the only server twice. The original makes 11 attempts, "
-               "which multiplies the load on a failing server.", ["[] GET 502", "[] GET 504", "[] GET none"], ['attempts: "1 1" instead of *']),
+               "which multiplies the load on a failing server.", ["[] GET 502", "[] GET 504", "[] GET none"], ['attempts: "0 0" instead of *']),
     Difference("A request of any method goes to another server if the connection could not be made, because nothing was sent. The original gives "
                "a `POST` 502.", ["one of two dead POST"], ["statuses: [200] instead of [200, 502]"]),
     Difference("`MaxBodyBytes` also holds for a frontend with `Stream`. The original ignores the limit there.",
@@ -52,6 +52,8 @@ FAILOVER = [
                "where this vulcand writes no bodies.", ["5 bytes with 4 in memory"], ['attempts: "5" instead of "5 5"']),
 ]
 MIDDLEWARES = [
+    Difference("A request from a proxy gets `CDN-Loop` behind a middleware too.",
+               ["*: /,X-Forwarded-*", "a rate behind a proxy, *"], ["seen.0.fields.cdn-loop: extra"]),
     Difference("A rewrite also applies to a request with a whole URL as its target. In the original, a client evades an anchored rewrite that way.",
                ["re* ^http://h/(.*: http://h/a"], ["seen*", "status: 302 instead of 200", "body: *", "fields.location: extra"]),
     Difference("A rewritten URL without a scheme is a path as a whole. The original forwards `b` as `/`, and takes the `g` of `//g/b` for a host.",
