@@ -25,6 +25,8 @@ DIFFERENCES = {
           "exporter, and counts its own traffic in `etcd_network_*`.", ["process_network_*"], MISSING),
         D("`AllAlpha` and `AllBeta` are not listed, because they are switches for other gates and not features.",
           ["etcd_server_feature_enabled"], ["metric.labels.name.All*: missing"]),
+        D("A new cluster has applied a `LeaseCheckpoint`, because members record their feature level in a checkpoint without leases.",
+          ["etcd_server_*_duration_seconds"], ["metric.labels.*.LeaseCheckpoint: extra"]),
         D("The metrics that begin with `stead_` describe what only stead has.", ["stead_*"], ["metric: extra"]),
         D("`/debug/vars` shows the program's name without its arguments, because the page needs no login and an argument may be a "
           "password. It lacks Go's memory statistics and the progress of each follower.", ["/debug/vars"],
