@@ -47,6 +47,7 @@ SETTINGS = {
     **each("number", "100", "max-txn-ops snapshot-count snapshot-catchup-entries max-snapshots max-wals backend-batch-limit "
            "max-concurrent-streams auth-token-ttl compaction-batch-limit bootstrap-defrag-threshold-megabytes "
            "distributed-tracing-sampling-rate max-long-reads-per-user"),
+    **each("number", "1073741824", "max-client-memory-bytes max-response-buffer-bytes"),
     "heartbeat-interval": Setting("number", "5", ("5ms", "21")),
     "election-timeout": Setting("number", "200", ("1s", "49", "50001")),
     "quota-backend-bytes": Setting("number", "8589934592", ("8GB", "17179869184")),

@@ -86,13 +86,17 @@ def essence(drill):
         assert {"start", "end", "duration"} <= run.keys()
         return {key: bool(value) if key == "exception" else value for key, value in run.items() if key not in ("start", "end", "duration")}
 
+    def action(run):
+        """Only ours marks an action that has failed the drill. The exit status shows the same."""
+        return {key: value for key, value in record(run).items() if key != "tolerance_met"}
+
     def state(one):
         return one and {**one, "probes": [record(run) for run in one["probes"]]}
     journal = drill.journal
     states = journal["steady_states"]
     return {"keys": journal.keys() - {"stead"}, "status": journal["status"], "deviated": journal["deviated"], "experiment": journal["experiment"],
             "before": state(states["before"]), "after": state(states["after"]), "during": [state(one) for one in states["during"][-1:]],
-            "run": sorted(map(record, journal["run"]), key=lambda run: run.get("activity", run)["name"]),
+            "run": sorted(map(action, journal["run"]), key=lambda run: run.get("activity", run)["name"]),
             "rollbacks": [record(run) for run in journal["rollbacks"]], "exit status": drill.status,
             "files": [name for name in ("broken", "mended", "next") if drill.has(name)]}
 

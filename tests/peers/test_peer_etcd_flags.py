@@ -3,6 +3,7 @@ PEER_ETCD_3_6 the one for flags that 3.7 has removed. What differs is listed in 
 import http.client
 import re
 import socket
+import ssl
 import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -44,7 +45,8 @@ def places(tmp_path):
 class Attempt(Server):
     def __init__(self, binary, case, places):
         super().__init__(binary)
-        places = dict(places, client=self.port, peer=self.peer_port, spare=free_ports(1)[0], dir=self.dir)
+        self.spare_port = free_ports(1)[0]
+        places = dict(places, client=self.port, peer=self.peer_port, spare=self.spare_port, dir=self.dir)
         self.args = [arg.format(**places) for arg in case.args]
         self.env = {name: value.format(**places) for name, value in case.env.items()}
         self.serves_tls = re.search(r'listen-client-http-urls(=|: ")https', f"{case.args}{case.file}")
@@ -65,12 +67,22 @@ class Attempt(Server):
         finally:
             connection.close()
 
+    def speaks_tls(self):
+        """A handshake that is refused with an alert counts too."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        try:
+            with socket.create_connection((self.host, self.spare_port), 1) as peer, context.wrap_socket(peer):
+                return True
+        except OSError as error:
+            return "alert" in str(error)
+
     def outcome(self):
         """A case may move the log or the port, but not both."""
         if not self.alive():
             return "refuses" if self.process.returncode else "exits with 0"
-        if self.serves_tls and "serving client traffic securely" not in self.log:
-            return None  # Upstream says that it is ready before it reads its certificate.
+        if self.serves_tls and not self.speaks_tls():
+            return None  # Upstream says that it is ready before it checks its certificate and its cipher suites.
         return "starts" if READY in self.log or self.answers() else None
 
 

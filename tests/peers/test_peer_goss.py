@@ -38,17 +38,17 @@ def test_each_verdict_is_the_same(host):
 
 
 def test_the_matchers_in_the_source_of_goss(host):
-    source = os.environ.get("PEER_GOSS_SOURCE") or pytest.skip("set PEER_GOSS_SOURCE to a checkout of goss-org/goss")
+    source = os.environ.get("PEER_GOSS_SOURCE") or pytest.skip("set PEER_GOSS_SOURCE to a checkout of goss-org/goss 0.4.9")
     paths = [path for path in sorted(pathlib.Path(source).glob("testdata/matching_*.yaml")) if not re.search(r"\bxml:", path.read_text())]
     assert paths
     for path in paths:
         assert differences(goss_cases.verdicts(host.controls(path)), of_goss(host, path)) == [], path
 
 
-@pytest.mark.parametrize("system", ["alpine3", "bullseye", "jammy", "rockylinux9"])
+@pytest.mark.parametrize("system", ["alpine3", "centos7", "rockylinux9", "trusty", "wheezy"])
 def test_the_integration_tests_of_goss(host, system):
     """They describe other machines, so many fail here, for both. What would reach other hosts, or needs their init, is left out."""
-    source = os.environ.get("PEER_GOSS_SOURCE") or pytest.skip("set PEER_GOSS_SOURCE to a checkout of goss-org/goss")
+    source = os.environ.get("PEER_GOSS_SOURCE") or pytest.skip("set PEER_GOSS_SOURCE to a checkout of goss-org/goss 0.4.9")
     shutil.copytree(pathlib.Path(source, "integration-tests/goss"), host.path("/mnt/goss"))
     host.setup = f"export OS={system}"
     yaml = pytest.importorskip("yaml", reason="python3-yaml is not installed")

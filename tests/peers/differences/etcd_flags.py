@@ -25,10 +25,10 @@ DIFFERENCES = {"etcd flags": [
 
     # Ours starts.
     D("The flags that etcd 3.7 removed are still taken, so that units written for earlier releases start.", ["gone *"], STARTS, NEWEST),
-    D("`--enable-v2`, `--random-cluster-token`, `--auto-disarm-nospace`, `--max-long-reads-per-user`, `--data-check-interval` and "
-      "`--access-log` exist only in stead.",
+    D("`--enable-v2`, `--random-cluster-token`, `--auto-disarm-nospace`, `--max-long-reads-per-user`, `--max-client-memory-bytes`, "
+      "`--max-response-buffer-bytes`, `--data-check-interval` and `--access-log` exist only in stead.",
       ["* enable-v2*", "* random-cluster-token*", "* auto-disarm-nospace*", "* max-long-reads-per-user*", "* data-check-interval*",
-       "* access-log*"], STARTS, NEWEST),
+       "* max-client-memory-bytes*", "* max-response-buffer-bytes*", "* access-log*"], STARTS, NEWEST),
     D("The value of a flag that has no effect in stead is not checked. A warning at the start names the flag.",
       ["*bootstrap-defrag-threshold-megabytes=*", "*distributed-tracing-sampling-rate=", "*downgrade-check-time="], STARTS),
     D("The value of a flag that has no effect in stead is not checked, nor whether it fits the other flags.",

@@ -8,9 +8,8 @@ DIFFERENCES = {"etcdctl": [
     D("Tables are drawn with ASCII characters, as up to etcd 3.6, so that scripts can go on cutting them at `|`. etcd 3.7 draws "
       "them with box characters.", ["endpoint * -w table", "member list *-w table"],
       ["stdout: adds '+-*", "stdout: adds '| *", "stdout: lacks '*─*'", "stdout: lacks '│ *'"]),
-    D("`-w fields` prints `\"Revision\" : 0` for the list of members, as etcd 3.5 does, and the status has a second `RaftTerm`. Upstream "
-      "has dropped these lines.", ["member list *-w fields", "endpoint status *-w fields"],
-      ["stdout: adds '\"Revision\" : 0'", "stdout: adds '\"RaftTerm\" : *'"]),
+    D("`-w fields` prints `\"Revision\" : 0` for the list of members, as etcd 3.5 does. Upstream has dropped this line.",
+      ["member list *-w fields"], ["stdout: adds '\"Revision\" : 0'"]),
     D("`alarm disarm -w fields` prints nothing if there was no alarm. Upstream prints a header of zeros.", ["alarm disarm -w fields"],
       ["stdout: lacks '* : 0'"]),
     D("The JSON of `watch` has no `CancelReason`, as in etcd 3.5. The reason is in the error message.", ["watch * -w json"],
