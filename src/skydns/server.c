@@ -22,11 +22,12 @@ static void show_status(const struct server *s)
     notify_problem(shown ?: s->config_warning);
 }
 
-/* Records why the configuration in etcd is not in effect, or with NULL that it is. */
+/* Records why the newest settings are not in effect, or with NULL that they are. */
 static void report_config(struct server *s, const char *why)
 {
     free(s->config_warning);
-    s->config_warning = why ? xasprintf("warning: %s is not in use: %s", s->config_key, why) : NULL;
+    s->config_warning =
+        why ? xasprintf("warning: cannot apply the flags and %s: %s", s->config_key, why) : NULL;
     show_status(s);
 }
 

@@ -27,7 +27,7 @@ struct server {
     struct kube_feed kube_feeds[KUBE_KINDS];
     /* What each backend of records has last reported: a problem, "" for none, or NULL. */
     char *states[BACKENDS];
-    char *config_warning; /* why the configuration key is not in use, or NULL */
+    char *config_warning; /* why the newest settings are not in use, or NULL */
     bool told_ready, stopping;
     /* set if the current batch of changes touches the configuration or the stub zones */
     bool config_changed, stubs_changed;

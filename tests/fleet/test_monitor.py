@@ -36,6 +36,16 @@ def test_each_server_has_an_audit_log(fleet):
     assert "4111111111111111" not in a.sh(f"cat {AUDIT_LOG}")
 
 
+def test_an_invalid_configuration_of_skydns_is_a_warning_that_hides_no_other(fleet):
+    made, a, _ = fleet
+    a.sh("""stead etcdctl put /skydns/config '{"ttl": "many"}'""")
+    a.until("stead status | grep 'skydns reports: cannot apply the flags and /skydns/config'; stead ready")
+    a.sh(f"mv {AUDIT_LOG} {AUDIT_LOG}.kept; ln -s /dev/full {AUDIT_LOG}; systemctl reload stead-vault")
+    a.until(f"VAULT_TOKEN={made.root_token} stead vault secrets list; stead status | grep 'a: one of vault.s devices cannot write'")
+    a.sh(f"mv {AUDIT_LOG}.kept {AUDIT_LOG}; systemctl reload stead-vault; stead etcdctl del /skydns/config")
+    a.until("stead status >/tmp/status; ! grep -e 'skydns reports' -e 'audit log' /tmp/status")
+
+
 def test_the_fleets_audit_device_gives_way_to_the_operators_and_its_failure_is_shown(fleet):
     made, a, _ = fleet
     a.sh(f"ln -sf /dev/full {AUDIT_LOG}; systemctl reload stead-vault")

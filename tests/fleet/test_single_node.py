@@ -79,6 +79,9 @@ def test_the_advice_for_keys_that_were_never_shown_leads_to_a_fleet(storage):
         # Without the file, this is the state in which a SIGKILL just after vault's initialization leaves the machine.
         assert "print vault's keys" in refusal(a, f"{init} >/dev/full")
         a.sh("rm /run/stead-fleet/init.json")
-        a.sh(re.search(r"vault is empty: type '(.*)', and then", refusal(a, init))[1])
+        command, directory = re.search(r"type '(systemctl .*)'(?: and move the contents of (.*) aside)?\. Then", refusal(a, init)).groups()
+        a.sh(command)
+        if storage == "raft":
+            a.sh(f"mkdir /root/aside; mv {directory}/* /root/aside")
         assert "Unseal Key 5" in a.sh(init)
         wait_ready(a)

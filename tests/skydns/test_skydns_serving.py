@@ -200,7 +200,7 @@ def test_systemd_is_warned_of_a_damaged_key_that_a_late_etcd_names(start, tmp_pa
         own.start()
         told = iter(lambda: systemd.recv(512).decode(), None)
         warning = next(line for line in told if line.startswith("STATUS=warning: "))
-        assert f"{keys.key('/config')} is not in use: dnssec '{tmp_path}/K'" in warning
+        assert f"cannot apply the flags and {keys.key('/config')}: dnssec '{tmp_path}/K'" in warning
         write_key(tmp_path / "K", 15)
         s.process.send_signal(signal.SIGHUP)
         assert next(told) == "STATUS=" and s.dig("skydns.local", "DNSKEY").data

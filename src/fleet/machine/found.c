@@ -114,12 +114,16 @@ static int initialize(struct fleet *f, const struct founding *how, struct err *e
     return r;
 }
 
-/* A directory is only moved aside, because it may be that of a vault which was taken over. */
-static const char *command_to_empty_vault(struct fleet *f)
+/* With Raft storage, this may be a vault that is being taken over, so nothing is deleted. */
+static const char *advise_without_keys(struct fleet *f)
 {
     if (f->roster.settings.storage == STORAGE_ETCD)
-        return "stead etcdctl del --prefix " VAULT_ETCD_PREFIX;
-    return text_fmt(&f->a, "mv -T %s %s.unused", f->vault_dir, f->vault_dir);
+        return "If they were never shown, vault is empty: type 'systemctl stop stead-vault; stead "
+               "etcdctl del --prefix " VAULT_ETCD_PREFIX "'";
+    return text_fmt(&f->a,
+                    "Only if vault had no data before 'stead init', and they were never shown, "
+                    "type 'systemctl stop stead-vault' and move the contents of %s aside",
+                    f->vault_dir);
 }
 
 /* Gives the unseal keys, and sets the root token. This is done once, although the step may be
@@ -135,10 +139,8 @@ static int take_keys(struct fleet *f, unsigned threshold, struct json **ret, str
     /* An earlier `stead init` may have initialized vault, and been killed before it had saved the
      * keys. */
     if (r == -ENOENT && !*f->roster.settings.issuer)
-        return err_say(e, ERR_CONFIG,
-                       "%s. If they were never shown, vault is empty: type 'systemctl stop "
-                       "stead-vault; %s', and then this command again",
-                       e->msg, command_to_empty_vault(f));
+        return err_say(e, ERR_CONFIG, "%s. %s. Then type this command again", e->msg,
+                       advise_without_keys(f));
     if (r == -ENOENT)
         return ERR_CONFIG;
     r = r ?: json_parse_object(&f->a, slice_str(text), &keys, e) ?: print_keys(keys, e);

@@ -213,7 +213,7 @@ struct json *facts_report(struct arena *a, const struct facts *facts)
             json_set_cstr(report, "backup", json_clone(a, facts->backup));
     }
     add_problem(a, report, facts->client_failure);
-    set_text(a, report, "warning", facts->warning ?: facts->unserved);
+    set_text(a, report, "warning", facts->warning ?: facts->minor_warning);
     if (facts->refused_routes)
         set_text(a, report, "refused_routes", facts->refused_routes);
     if (facts->vault.warning)

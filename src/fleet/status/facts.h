@@ -127,8 +127,9 @@ struct facts {
     /* Warnings make the fleet degraded. Another machine may be their cause, so they hold up a
      * restart only if they began with one (regression.h). */
     const char *warning;
-    /* A warning about an empty backend, which is shown only if there is no other warning. */
-    const char *unserved;
+    /* A warning about an empty backend or about the configuration of skydns. All machines have it
+     * at once, so it is shown only if there is no other warning. */
+    const char *minor_warning;
     /* Any tenant can cause routes to be refused, so refused routes do not degrade the fleet. */
     const char *refused_routes;
     struct probe probes[PROBE_KINDS];

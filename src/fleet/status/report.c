@@ -307,8 +307,10 @@ static int check_current(struct fleet *f, struct facts *facts, const char *name,
     const struct slice warning = SLICE_LIT("warning: "), note = SLICE_LIT("note: ");
     const char *why = own_complaint(f, name);
 
-    if (slice_starts(slice_str(why), SLICE_LIT("warning: the backend ")))
-        facts->unserved = text_fmt(&f->a, "%s reports: %s", name, why + warning.n);
+    if (slice_starts(slice_str(why), SLICE_LIT("warning: the backend ")) ||
+        slice_starts(slice_str(why), SLICE_LIT("warning: cannot apply the flags ")))
+        facts->minor_warning =
+            facts->minor_warning ?: text_fmt(&f->a, "%s reports: %s", name, why + warning.n);
     else if (slice_starts(slice_str(why), warning))
         set_warning(f, facts, name, why + warning.n);
     else if (slice_starts(slice_str(why), note))
