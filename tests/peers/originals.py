@@ -14,10 +14,10 @@ scripts/conda-peers installs some of them, and ./dev unpacks Debian's Prometheus
   PEER_VAULT_CHART                    a checkout of hashicorp/vault-helm 0.34
   PEER_VAULT_K8S                      its injector, hashicorp/vault-k8s, built with CGO_ENABLED=0
   PEER_BUILDAH                        buildah 1.28
-  PEER_PODMAN                         podman 4.3
+  PEER_PODMAN                         podman 4.3, with conmon and runc installed
   PEER_CHAOS                          `chaos` of Chaos Toolkit 1.19, installed with jsonpath2
   PEER_MOTO                           `moto_server` of moto 5, which tests/vault uses too
-  PEER_GOSS, PEER_GOSS_SOURCE         Goss 0.4.9, and a checkout of it for its own tests
+  PEER_GOSS, PEER_GOSS_SOURCE         Goss 0.4.9, and a checkout of that release for its own tests
   PEER_BASELINES                      a directory with dev-sec's linux-, ssh-, nginx- and postgres-baseline and cis-dil-benchmark
   PEER_EVENT_LOGS                     a directory of firmware's binary event logs with SHA-256, as tpm2-tools and Keylime have them
 """

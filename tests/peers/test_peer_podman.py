@@ -19,8 +19,6 @@ from harness.rkt import PR_SET_CHILD_SUBREAPER, TIMEOUT_S, Rkt, why_no_pods
 from harness.wait import until
 from originals import original, release
 
-MIXED_CGROUPS = "/sys/fs/cgroup/unified"  # crun refuses a host that has controllers there, beside those of version 1.
-
 
 @dataclasses.dataclass
 class Row:
@@ -130,8 +128,8 @@ def test_what_a_process_sees():
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)  # podman waits until somebody has collected its monitor.
         rkt.dir.chmod(0o755)
         host.shell("mount -t tmpfs none /dev/shm")  # podman keeps its locks there.
-        host.shell(f"! mountpoint -q {MIXED_CGROUPS} || umount {MIXED_CGROUPS}")
-        theirs = [podman, f"--root={rkt.dir}/root", "--storage-driver=vfs", "--cgroup-manager=cgroupfs", "--events-backend=none"]
+        # The listed differences are those with runc. crun also refuses a host with controllers in both versions of cgroups.
+        theirs = [podman, "--runtime=runc", f"--root={rkt.dir}/root", "--storage-driver=vfs", "--cgroup-manager=cgroupfs", "--events-backend=none"]
         pods = Pods(rkt)
         for name, row in ROWS.items():
             (image,) = pods.docker_app(row.script, **row.config)

@@ -9,7 +9,7 @@ DIFFERENCES = {
         D("An app's own group is always among its supplementary groups, so that a setgid program cannot drop it. podman leaves it out "
           "for an image that names no user and has no accounts.", ["status Groups"],
           ["output: adds 'Groups:*0 '", "output: lacks 'Groups:* '"]),
-        D("An app starts with no signal blocked. podman passes on the signal mask of its caller.",
+        D("An app starts with no signal blocked. podman with runc passes on the signal mask of its caller.",
           ["status SigBlk under a careless caller"], ["output: adds 'SigBlk:*0000000000000000'", "output: lacks 'SigBlk:*800'"]),
         D("An image without `/tmp` gets one, as with upstream rkt. podman adds none.", ["file /tmp"],
           ["exit code: 0 instead of 1", "output: adds 'directory 1777 0 0'"]),
