@@ -128,7 +128,8 @@ def test_what_a_process_sees():
         ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)  # podman waits until somebody has collected its monitor.
         rkt.dir.chmod(0o755)
         host.shell("mount -t tmpfs none /dev/shm")  # podman keeps its locks there.
-        # The listed differences are those with runc. crun also refuses a host with controllers in both versions of cgroups.
+        # The listed differences are those with runc. crun refuses a host with controllers in both versions of cgroups,
+        # and with --uidmap it changes the owner of its standard input, which is the host's /dev/null.
         theirs = [podman, "--runtime=runc", f"--root={rkt.dir}/root", "--storage-driver=vfs", "--cgroup-manager=cgroupfs", "--events-backend=none"]
         pods = Pods(rkt)
         for name, row in ROWS.items():
