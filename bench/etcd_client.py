@@ -44,7 +44,7 @@ def runnable(parts: list[str]) -> list[str]:
     try:
         subprocess.run([os.environ.get("GO", "go"), "build", "-buildvcs=false", "-o", PROGRAM], cwd=ROOT / "bench/client", check=True)
     except (OSError, subprocess.CalledProcessError) as error:
-        say(f"the part client is left out, because it needs Go 1.26 (on the PATH, or named by GO) and its module proxy: {error}")
+        say(f"the part client is left out, because it needs Go 1.27 (on the PATH, or named by GO) and its module proxy: {error}")
         return [part for part in parts if part != "client"]
     return parts
 
