@@ -22,10 +22,10 @@ def run(tool: str, top: Path, manifest: str, status: int) -> None:
     journal.mkdir(exist_ok=True)
     command = [str(program("stead-apply"))]
     if tool == "puppet":
-        # The real Facter would ask cloud metadata services, so ours is loaded first.
+        # The real Facter would ask cloud metadata services, so ours is loaded first. Puppet 8 can use it only with legacy facts.
         assert FACTER.is_file()
         command = ["/usr/bin/ruby", "-W0", f"-I{FACTER.parent}", "-rfacter", "/usr/bin/puppet", "apply", "--detailed-exitcodes",
-                   "--color=false", "--no-report"]
+                   "--color=false", "--no-report", "--include_legacy_facts"]
         command += [f"--{name}dir={top.parent}/state-{name}" for name in ("conf", "code", "var", "log", "run", "ssl", "public")]
     result = subprocess.run(["unshare", "--net", *command, f"--modulepath={MODULES}", str(site)], capture_output=True, text=True,
                             env={**os.environ, "LC_ALL": "C.UTF-8", "STEAD_CLIENT_SETTINGS": "", "STEAD_APPLY_JOURNAL_DIR": str(journal)},

@@ -271,8 +271,9 @@ class TestNames:
 @needs_puppet
 @pytest.mark.slow
 class TestIsolation:
-    @pytest.mark.parametrize("code, package", [("ssh_authorized_key { 'a': }", "sshkeys"), ("Host <| |>", "host"), ("mount::nfs { 'a': }", None)])
+    @pytest.mark.parametrize("code, package", [("mailalias { 'a': }", "mailalias"), ("Mailalias <| |>", "mailalias"), ("mount::nfs { 'a': }", None)])
     def test_a_missing_core_module_is_named(self, apply: Apply, root: Path, code: str, package: str | None) -> None:
+        """Debian 13's Puppet contains the other core modules."""
         output = apply.manifest(code, f"-t dir://web1 {MODULES}", status=1)
         assert re.findall(r"install puppet-module-puppetlabs-(\w+)-core", output) == ([package] if package else []), output
 

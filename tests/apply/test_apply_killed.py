@@ -108,10 +108,10 @@ def test_the_undisturbed_result_is_that_of_puppet(tmp_path: Path) -> None:
     site = Site(tmp_path)
     expected = site.undisturbed()
     site.reset()
-    # The real Facter would ask cloud metadata services, so ours is loaded first.
+    # The real Facter would ask cloud metadata services, so ours is loaded first. Puppet 8 can use it only with legacy facts.
     facter = HERE.parents[1] / "src/apply/puppet/lib/facter.rb"
     assert facter.is_file()
-    done = site.run("/usr/bin/ruby", "-W0", f"-I{facter.parent}", "-rfacter", "/usr/bin/puppet", "apply", "--no-report",
+    done = site.run("/usr/bin/ruby", "-W0", f"-I{facter.parent}", "-rfacter", "/usr/bin/puppet", "apply", "--no-report", "--include_legacy_facts",
                     *(f"--{name}dir={tmp_path}/state-{name}" for name in ("conf", "code", "var", "log", "run", "ssl", "public")))
     assert (done.returncode, done.stderr) == (0, ""), done.stdout
     assert site.result() == expected

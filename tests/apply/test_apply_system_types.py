@@ -38,10 +38,10 @@ def twice(*command: Any) -> list[Any]:
 
 
 def puppet(directory: Path) -> list[str]:
-    """The real Facter would ask cloud metadata services, so ours is loaded first."""
+    """The real Facter would ask cloud metadata services, so ours is loaded first. Puppet 8 can use it only with legacy facts."""
     assert FACTER.is_file()
     return ["/usr/bin/ruby", "-W0", f"-I{FACTER.parent}", "-rfacter", "/usr/bin/puppet", "apply", "--detailed-exitcodes", "--no-report",
-            *(f"--{name}dir={directory}/state-{name}" for name in ("conf", "code", "var", "log", "run", "ssl", "public"))]
+            "--include_legacy_facts", *(f"--{name}dir={directory}/state-{name}" for name in ("conf", "code", "var", "log", "run", "ssl", "public"))]
 
 
 @pytest.mark.slow
