@@ -112,6 +112,9 @@ static int set_text(struct opt_set *set, const char *option, const struct json *
 
     if (v->kind == JSON_ARR || v->kind == JSON_OBJ)
         return err_say(e, ERR_CONFIG, "line %u: %s: expected a single value", v->line, option);
+    if (v->kind == JSON_STR && text && strlen(text) != v->text.n)
+        return err_say(e, ERR_CONFIG, "line %u: %s: expected a string without NUL", v->line,
+                       option);
     return opt_set_value(set, option, text ? text : "", OPT_FROM_FLAG, e);
 }
 

@@ -57,6 +57,9 @@ static int sort_out(const struct json *table, const char *file, struct arena *a,
         if (v->kind != members[i].kind)
             return err_say(e, ERR_CONFIG, "line %u: %s: expected %s", v->line, key,
                            members[i].wants);
+        if (v->kind == JSON_STR && v->text.n && memchr(v->text.p, 0, v->text.n))
+            return err_say(e, ERR_CONFIG, "line %u: %s: expected a string without NUL", v->line,
+                           key);
         *(const struct json **)(void *)((char *)ret + members[i].at) = v;
     }
     return 0;

@@ -498,6 +498,13 @@ def test_settings_as_editors_save_them(confd, end):
 
 
 @needs_ours
+def test_a_nul_does_not_cut_a_setting_short(confd):
+    c = confd("-backend", "env")
+    (c.dir / "confd.toml").write_text('prefix = "/app\\u0000/test"\n')
+    assert "line 1: prefix: expected a string without NUL" in c.once("-config-file", c.dir / "confd.toml", status=1).stderr
+
+
+@needs_ours
 def test_a_resource_without_keys_can_be_watched(confd, store):
     c = confd("-node", store.url)
     c.add("a", "x", keys=[])
