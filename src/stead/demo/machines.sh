@@ -23,7 +23,7 @@ REBOOTED=133    # the exit status of systemd-nspawn when its machine asks for a 
 # debian/rules gives these configuration files the mode 0600.
 PRIVATE=(locksmithd.env consul-template.hcl skydns.env vulcand.env flanneld.env)
 # All that a machine gets of the host's /etc: what programs need in order to run.
-HOST_ETC=(alternatives ld.so.cache os-release debian_version protocols services pam.d login.defs)
+HOST_ETC=(alternatives ld.so.cache os-release debian_version protocols services pam.d login.defs ssl/openssl.cnf)
 # These units are masked, because they would only make a boot slower.
 MASKED=(console-getty.service getty.target ldconfig.service systemd-{hwdb-update,journal-catalog-update,firstboot}.service)
 # LeakSanitizer needs ptrace, which the units forbid.
@@ -191,7 +191,7 @@ make_root() {
         [ ! -L "$name" ] || cp -P "$name" "$root/"
     done
     for name in "${HOST_ETC[@]}"; do
-        [ ! -e "/etc/$name" ] || cp -RP "/etc/$name" "$root/etc/"
+        [ ! -e "/etc/$name" ] || cp -RP --parents "/etc/$name" "$root/"
     done
     # systemd-sysusers adds stead's users at the first boot.
     cp /usr/share/base-passwd/passwd.master "$root/etc/passwd"
