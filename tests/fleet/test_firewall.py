@@ -107,6 +107,8 @@ def test_mistakes_are_refused(world):
 
 def test_removal_leaves_the_operators_rules(world):
     servers, stranger = world
+    assert "10.244.0.0/14" in servers[2].sh("firewall-cmd --list-sources")
     on_each(servers, lambda m: m.sh("stead firewall --remove --apply"))
+    assert servers[2].sh("firewall-cmd --list-sources") == ""
     assert on_each(servers, lambda m: open_ports(stranger, m)) == [{22}, {22, 8181}, {22}]
     assert "stead" not in servers[0].sh("nft list ruleset; nft -f /etc/nftables.conf") + servers[1].sh("ufw show added")

@@ -2,6 +2,9 @@
  * networks would take them out of the zone that allows SSH. */
 #include "fleet/firewall/script.h"
 
+#define INPUT_FILE   "/etc/firewalld/policies/stead-input.xml"
+#define FORWARD_FILE "/etc/firewalld/policies/stead-forward.xml"
+
 /* This script stops if firewalld has changes that are not permanent. A new policy needs a reload,
  * which would drop them. */
 static const char guard[] =
@@ -17,6 +20,25 @@ static const char guard[] =
     ">&2\n"
     "    exit 1\n"
     "fi\n";
+
+/* firewalld 2 applies no policy between two interfaces that are bound to no zone, such as the pods'
+ * bridge and flannel's device. So the pods' networks are bound to the default zone, which they are
+ * in anyway, unless the operator has bound them to another. The policy's file lists them. */
+static const char unbind_pods[] =
+    "zone=$(firewall-cmd --get-default-zone)\n"
+    "pods() {\n"
+    "    [ ! -e " FORWARD_FILE " ] ||\n"
+    "        sed -n 's/.*<source address=\"\\([^\"]*\\)\".*/\\1/p' " FORWARD_FILE "\n"
+    "}\n"
+    "for network in $(pods); do\n"
+    "    ! firewall-cmd -q --permanent --zone \"$zone\" --query-source \"$network\" ||\n"
+    "        firewall-cmd -q --permanent --zone \"$zone\" --remove-source \"$network\"\n"
+    "done\n";
+static const char bind_pods[] =
+    "for network in $(pods); do\n"
+    "    firewall-cmd -q --permanent --get-zone-of-source \"$network\" ||\n"
+    "        firewall-cmd -q --permanent --zone \"$zone\" --add-source \"$network\"\n"
+    "done\n";
 
 static void print_rule(FILE *out, const struct firewall_rule *rule, uint8_t family)
 {
@@ -40,8 +62,7 @@ static void print_rule(FILE *out, const struct firewall_rule *rule, uint8_t fami
 
 static void print_policy(const struct firewall_script *s, bool forward)
 {
-    const char *path =
-        text_fmt(s->arena, "/etc/firewalld/policies/stead-%s.xml", forward ? "forward" : "input");
+    const char *path = forward ? FORWARD_FILE : INPUT_FILE;
 
     if (!s->rules) {
         fprintf(s->out, "rm -f %s\n", path);
@@ -62,9 +83,9 @@ static void print_policy(const struct firewall_script *s, bool forward)
 
 int firewall_script_firewalld(const struct firewall_script *s, struct err *e)
 {
-    fprintf(s->out, "%s", guard);
+    fprintf(s->out, "%s%s", guard, unbind_pods);
     print_policy(s, false);
     print_policy(s, true);
-    fprintf(s->out, "firewall-cmd --reload\n");
+    fprintf(s->out, "%sfirewall-cmd --reload\n", bind_pods);
     return 0;
 }
