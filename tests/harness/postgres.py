@@ -39,14 +39,15 @@ class Postgres:
         self.start()
 
     def _run(self, name, *words):
-        as_nobody = {}
+        as_nobody = []
         if os.geteuid() == 0:
             nobody = pwd.getpwnam("nobody")
-            as_nobody = {"user": nobody.pw_uid, "group": nobody.pw_gid, "extra_groups": []}
+            # With subprocess's `user`, Python would call fork() instead of vfork(), and gRPC's handler of forks can hang.
+            as_nobody = ["setpriv", f"--reuid={nobody.pw_uid}", f"--regid={nobody.pw_gid}", "--clear-groups"]
         # A file, not a pipe: the server it leaves behind would hold a pipe open.
         with open(self.dir / "log", "ab") as log:
-            subprocess.run([binaries() / name, *words], check=True, stdout=log, stderr=log,
-                           stdin=subprocess.DEVNULL, cwd="/", timeout=TIMEOUT_S, **as_nobody)
+            subprocess.run([*as_nobody, binaries() / name, *words], check=True, stdout=log, stderr=log,
+                           stdin=subprocess.DEVNULL, cwd="/", timeout=TIMEOUT_S)
 
     def start(self):
         self._run("pg_ctl", "-D", self.data, "-w", "-l", self.socket / "server.log", "-o",
