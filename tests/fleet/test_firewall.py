@@ -112,3 +112,11 @@ def test_removal_leaves_the_operators_rules(world):
     assert servers[2].sh("firewall-cmd --list-sources") == ""
     assert on_each(servers, lambda m: open_ports(stranger, m)) == [{22}, {22, 8181}, {22}]
     assert "stead" not in servers[0].sh("nft list ruleset; nft -f /etc/nftables.conf") + servers[1].sh("ufw show added")
+
+
+def test_a_pod_network_that_the_operator_has_bound_to_a_zone_stays_there(world):
+    (*_, firewalld), _ = world
+    firewalld.sh(f"firewall-cmd --permanent --zone trusted --add-source 10.244.0.0/14; firewall-cmd --reload; {APPLY}")
+    assert firewalld.sh("firewall-cmd --get-zone-of-source 10.244.0.0/14") == "trusted"
+    firewalld.sh("stead firewall --remove --apply")
+    assert firewalld.sh("firewall-cmd --get-zone-of-source 10.244.0.0/14") == "trusted"

@@ -36,7 +36,7 @@ static const char unbind_pods[] =
     "done\n";
 static const char bind_pods[] =
     "for network in $(pods); do\n"
-    "    firewall-cmd -q --permanent --get-zone-of-source \"$network\" ||\n"
+    "    firewall-cmd --permanent --get-zone-of-source \"$network\" >/dev/null 2>&1 ||\n"
     "        firewall-cmd -q --permanent --zone \"$zone\" --add-source \"$network\"\n"
     "done\n";
 
