@@ -17,6 +17,7 @@ import pytest
 from harness.csi import Driver, prepare_vault, put, set_role, tokens
 from harness.mounts import enter_shared_namespace
 from harness.postgres import Postgres, binaries
+from harness.users import as_user
 from harness.vault import VaultServer
 from harness.wait import PATIENCE_S, until
 from vault.auth_stubs import Stub, b64url
@@ -104,7 +105,7 @@ def test_each_key_is_a_read_only_file(driver: Driver, vault: VaultServer) -> Non
         target = publish(driver, path=path)
         assert files(target) == {"text": "ä\n", "number": "5", "empty": "", "data": '{"a":[true]}'}
         assert os.statvfs(target).f_flag & os.ST_RDONLY
-        assert subprocess.check_output(["cat", "number"], cwd=target, user=1000) == b"5"
+        assert subprocess.check_output([*as_user(1000), "cat", "number"], cwd=target) == b"5"
         driver.call("Unpublish", "v")
         assert not driver.call("Unpublish", "v").exists()
     until(lambda: not tokens(vault) and not os.listdir(driver.state / "volumes"))

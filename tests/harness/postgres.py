@@ -6,6 +6,7 @@ import pwd
 import shutil
 import subprocess
 
+from .users import as_user
 from .vault import scratch_dir
 
 TIMEOUT_S = 60
@@ -42,8 +43,7 @@ class Postgres:
         as_nobody = []
         if os.geteuid() == 0:
             nobody = pwd.getpwnam("nobody")
-            # With subprocess's `user`, Python would call fork() instead of vfork(), and gRPC's handler of forks can hang.
-            as_nobody = ["setpriv", f"--reuid={nobody.pw_uid}", f"--regid={nobody.pw_gid}", "--clear-groups"]
+            as_nobody = as_user(nobody.pw_uid, nobody.pw_gid, [])
         # A file, not a pipe: the server it leaves behind would hold a pipe open.
         with open(self.dir / "log", "ab") as log:
             subprocess.run([*as_nobody, binaries() / name, *words], check=True, stdout=log, stderr=log,

@@ -22,6 +22,7 @@ import uuid as uuids
 from harness import vm
 from harness.mounts import mount_points, remove_folder
 from harness.process import scratch_dir
+from harness.users import as_user
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUSYBOX = "/bin/busybox"
@@ -113,22 +114,22 @@ class Rkt:
         return [self.binary, f"--dir={self.data}", f"--local-config={self.config}",
                 f"--system-config={self.dir}/usr", *map(str, args)]
 
-    def __call__(self, *args, status=0, env=None, timeout=TIMEOUT_S, **kw):
+    def __call__(self, *args, status=0, env=None, timeout=TIMEOUT_S, user=None, group=None, extra_groups=None, **kw):
         """Runs to the end. status: what is expected; None: anything."""
         if "input" not in kw:
             kw.setdefault("stdin", subprocess.DEVNULL)
-        done = subprocess.run(self.argv(*args), capture_output=True, text=True, errors="replace", timeout=timeout,
-                              env={**os.environ, **(env or {})}, **kw)
+        done = subprocess.run([*as_user(user, group, extra_groups), *self.argv(*args)], capture_output=True, text=True, errors="replace",
+                              timeout=timeout, env={**os.environ, **(env or {})}, **kw)
         result = Result(done.returncode, done.stdout, done.stderr)
         assert status is None or done.returncode == status, f"rkt {' '.join(map(str, args))}: {result}"
         return result
 
-    def start(self, *args, **kw):
+    def start(self, *args, user=None, group=None, extra_groups=None, **kw):
         """In the background; killed at the end of the test if it still runs."""
         for stream in ("stdout", "stderr"):
             kw.setdefault(stream, subprocess.PIPE)
         kw.setdefault("stdin", subprocess.DEVNULL)
-        self.started.append(subprocess.Popen(self.argv(*args), text=True, **kw))
+        self.started.append(subprocess.Popen([*as_user(user, group, extra_groups), *self.argv(*args)], text=True, **kw))
         return self.started[-1]
 
     # ---- pods and images without the help of rkt --------------------------------------------------

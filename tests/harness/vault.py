@@ -19,6 +19,7 @@ import urllib.parse
 
 from harness.ports import free_ports
 from harness.process import SCRATCH, START_TIMEOUT_S, Process, scratch_dir  # noqa: F401
+from harness.users import as_user
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CALL_TIMEOUT_S = 180  # some calls look for the primes of an RSA key of 4096 bits, which takes a random time
@@ -251,9 +252,8 @@ class VaultServer(Process):
             self.write_config()
         with open(self.log_path, "ab") as log:
             self._log_start = log.tell()
-            self.process = subprocess.Popen(self.command(), stdout=log, stderr=log,
+            self.process = subprocess.Popen([*as_user(self.as_user, self.as_user), *self.command()], stdout=log, stderr=log,
                                             stdin=subprocess.DEVNULL, cwd=self.dir,
-                                            user=self.as_user, group=self.as_user,
                                             env={**inherited_environment(), **self.env})
         return self
 

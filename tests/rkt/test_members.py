@@ -10,6 +10,7 @@ import pytest
 
 from harness.images import aci
 from harness.rkt import IN_VMS, busybox_root
+from harness.users import as_user
 
 MEMBER = 65534
 
@@ -31,8 +32,7 @@ def image(rkt):
 def as_member(rkt, script):
     """Without the group "rkt" on this machine the folders have root's, which will do."""
     group = (rkt.data / "cas").stat().st_gid
-    return subprocess.run(["sh", "-c", script], user=MEMBER, group=group, extra_groups=[], capture_output=True,
-                          text=True, cwd=rkt.data)
+    return subprocess.run([*as_user(MEMBER, group, []), "sh", "-c", script], capture_output=True, text=True, cwd=rkt.data)
 
 
 def fetch(rkt, aci):

@@ -11,6 +11,7 @@ import pytest
 from harness.images import aci, Layered, write_layout
 from harness.reach import need_others_reach
 from harness.rkt import Rkt
+from harness.users import as_user
 from harness.vault import Tls
 from harness.wait import until
 from harness.web import Answer, Web
@@ -349,7 +350,7 @@ def test_a_members_note_brings_root_no_image(rkt, signers, tls, tmp_path):
         text = {"key": two, "version": '"one"', "fresh_until": 9999999999}
         os.chown(rkt.data / "cas/image" / two, MEMBER, -1)
         for script in (f"mv -f {other} {note}", f"rm -f {note}; echo '{json.dumps(text)}' > {note}"):
-            assert subprocess.run(["sh", "-c", script], user=MEMBER, group=GROUP, extra_groups=[]).returncode == 0
+            assert subprocess.run([*as_user(MEMBER, GROUP, []), "sh", "-c", script]).returncode == 0
             assert rkt(*again, env=tls.env).out.strip() == one
             assert len(web.asked("one.aci.asc$")) > 1 and "if-none-match" not in web.requests[-1].headers
 

@@ -14,6 +14,7 @@ import time
 import pytest
 
 from harness.postgres import binaries as postgres_programs
+from harness.users import as_user
 from harness.vault import VaultServer, inherited_environment, vault_binary
 from harness.wait import until
 
@@ -282,8 +283,7 @@ class Postgres:
 
     def _run(self, program, *words):
         with open(self.dir / "said", "ab") as said:  # a pipe would be kept open by the server
-            subprocess.run([f"{self.programs}/{program}", *map(str, words)], check=True, cwd="/",
-                           user=self.user, group=self.user, extra_groups=[] if self.user else None,
+            subprocess.run([*as_user(self.user, self.user, []), f"{self.programs}/{program}", *map(str, words)], check=True, cwd="/",
                            stdin=subprocess.DEVNULL, stdout=said, stderr=said, timeout=60)
 
     def sql(self, text, user="owner"):

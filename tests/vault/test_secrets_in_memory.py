@@ -11,6 +11,7 @@ import time
 import pytest
 
 from harness.reach import need_others_reach
+from harness.users import as_user
 from harness.vault import b64
 from harness.wait import PATIENCE_S
 
@@ -287,8 +288,7 @@ def test_another_process_of_the_same_user_cannot_look(new_vault):
     server.dir.chmod(0o777)
     server.as_user = NOBODY
     server.start()
-    seen = subprocess.run(["head", "-c1", f"/proc/{server.pid}/environ"], user=NOBODY, group=NOBODY,
-                          capture_output=True, text=True)
+    seen = subprocess.run([*as_user(NOBODY, NOBODY), "head", "-c1", f"/proc/{server.pid}/environ"], capture_output=True, text=True)
     assert seen.returncode != 0 and "Permission denied" in seen.stderr
 
 
