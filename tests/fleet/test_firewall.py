@@ -8,7 +8,8 @@ from harness.guest import add_tools, add_web_image
 from harness.machines import Machines
 
 pytestmark = pytest.mark.slow
-APPLY = "stead firewall --apply --role server --from 10.0.0.0/29,fd00::/64 --pod-network 10.244.0.0/14,fd00:1::/48"
+PODS = "10.244.0.0/14"
+APPLY = f"stead firewall --apply --role server --from 10.0.0.0/29,fd00::/64 --pod-network {PODS},fd00:1::/48"
 TURN_ON = {
     "nftables": """echo 'flush ruleset
         table inet filter {
@@ -107,16 +108,37 @@ def test_mistakes_are_refused(world):
 
 def test_removal_leaves_the_operators_rules(world):
     servers, stranger = world
-    assert "10.244.0.0/14" in servers[2].sh("firewall-cmd --list-sources")
+    assert PODS in servers[2].sh("firewall-cmd --list-sources")
     on_each(servers, lambda m: m.sh("stead firewall --remove --apply"))
     assert servers[2].sh("firewall-cmd --list-sources") == ""
     assert on_each(servers, lambda m: open_ports(stranger, m)) == [{22}, {22, 8181}, {22}]
     assert "stead" not in servers[0].sh("nft list ruleset; nft -f /etc/nftables.conf") + servers[1].sh("ufw show added")
 
 
-def test_a_pod_network_that_the_operator_has_bound_to_a_zone_stays_there(world):
+def zone_of_pods(machine):
+    return machine.sh(f"firewall-cmd --get-zone-of-source {PODS} 2>&1 || true")
+
+
+@pytest.mark.parametrize("zone", ["trusted", "public"])
+def test_a_pod_network_that_the_operator_has_bound_to_a_zone_stays_there(world, zone):
     (*_, firewalld), _ = world
-    firewalld.sh(f"firewall-cmd --permanent --zone trusted --add-source 10.244.0.0/14; firewall-cmd --reload; {APPLY}")
-    assert firewalld.sh("firewall-cmd --get-zone-of-source 10.244.0.0/14") == "trusted"
+    firewalld.sh(f"firewall-cmd --permanent --zone {zone} --add-source {PODS}; firewall-cmd --reload; {APPLY}")
+    assert zone_of_pods(firewalld) == zone
     firewalld.sh("stead firewall --remove --apply")
-    assert firewalld.sh("firewall-cmd --get-zone-of-source 10.244.0.0/14") == "trusted"
+    assert zone_of_pods(firewalld) == zone
+    firewalld.sh(f"firewall-cmd --permanent --zone {zone} --remove-source {PODS}; firewall-cmd --reload")
+
+
+def test_the_pods_follow_the_default_zone_until_the_rules_are_removed(world):
+    (*_, firewalld), _ = world
+    assert "warning" not in firewalld.sh(f"{APPLY} 2>&1; firewall-cmd --set-default-zone work; {APPLY} 2>&1")
+    assert zone_of_pods(firewalld) == "work"
+    firewalld.sh("firewall-cmd --set-default-zone public; stead firewall --remove --apply")
+    assert zone_of_pods(firewalld) == "no zone"
+
+
+def test_the_operator_chooses_among_several_zones(world):
+    (*_, firewalld), _ = world
+    said = firewalld.sh(f"firewall-cmd --permanent --zone trusted --add-source 10.0.0.0/8; firewall-cmd --reload; {APPLY} 2>&1")
+    assert f"--zone ZONE --add-source {PODS}" in said
+    assert zone_of_pods(firewalld) == "no zone"

@@ -4,6 +4,8 @@
 
 #define INPUT_FILE   "/etc/firewalld/policies/stead-input.xml"
 #define FORWARD_FILE "/etc/firewalld/policies/stead-forward.xml"
+/* This file has a line "ZONE NETWORK" for each source that stead has added. */
+#define SOURCES_FILE "/etc/firewalld/stead-sources"
 
 /* This script stops if firewalld has changes that are not permanent. A new policy needs a reload,
  * which would drop them. */
@@ -21,24 +23,45 @@ static const char guard[] =
     "    exit 1\n"
     "fi\n";
 
-/* firewalld 2 applies no policy between two interfaces that are bound to no zone, such as the pods'
- * bridge and flannel's device. So the pods' networks are bound to the default zone, which they are
- * in anyway, unless the operator has bound them to another. The policy's file lists them. */
+/* This script takes back the sources that the last run has added, unless the operator has moved
+ * them since. firewall-cmd exits with 2 for a network that is in no zone. */
 static const char unbind_pods[] =
-    "zone=$(firewall-cmd --get-default-zone)\n"
-    "pods() {\n"
-    "    [ ! -e " FORWARD_FILE " ] ||\n"
-    "        sed -n 's/.*<source address=\"\\([^\"]*\\)\".*/\\1/p' " FORWARD_FILE "\n"
+    "default=$(firewall-cmd --get-default-zone)\n"
+    "active=$(firewall-cmd --get-active-zones)\n"
+    "find_zone() {\n"
+    "    zone=$(firewall-cmd --permanent --get-zone-of-source \"$1\" 2>&1) && return\n"
+    "    [ $? = 2 ] || { echo \"$zone\" >&2; exit 1; }\n"
+    "    zone=\n"
     "}\n"
-    "for network in $(pods); do\n"
-    "    ! firewall-cmd -q --permanent --zone \"$zone\" --query-source \"$network\" ||\n"
-    "        firewall-cmd -q --permanent --zone \"$zone\" --remove-source \"$network\"\n"
-    "done\n";
+    "touch " SOURCES_FILE "\n"
+    "unbound=\n"
+    "while read -r added_to network; do\n"
+    "    find_zone \"$network\"\n"
+    "    [ \"$zone\" = \"$added_to\" ] || continue\n"
+    "    firewall-cmd --permanent --zone \"$zone\" --remove-source \"$network\" >/dev/null\n"
+    "    unbound=\"$unbound $network\"\n"
+    "done <" SOURCES_FILE "\n"
+    "rm " SOURCES_FILE "\n";
+
+/* firewalld 2 applies no policy between two interfaces that are bound to no zone, such as the pods'
+ * bridge and flannel's device. So a network of pods becomes a source of the default zone. Where
+ * other zones are active, it could override them, so there the operator has to choose. A source
+ * that the last run had added stays, and follows the default zone. */
 static const char bind_pods[] =
-    "for network in $(pods); do\n"
-    "    firewall-cmd --permanent --get-zone-of-source \"$network\" >/dev/null 2>&1 ||\n"
-    "        firewall-cmd -q --permanent --zone \"$zone\" --add-source \"$network\"\n"
-    "done\n";
+    "others=$(echo \"$active\" | sed \"/^ /d; s/ .*//; \\,^$default\\$,d\")\n"
+    "bind_pods() {\n"
+    "    find_zone \"$1\"\n"
+    "    [ -z \"$zone\" ] || return 0\n"
+    "    if [ -z \"$others\" ] || echo \"$unbound\" | grep -qwF \"$1\"; then\n"
+    "        echo \"$default $1\" >>" SOURCES_FILE "\n"
+    "        firewall-cmd --permanent --zone \"$default\" --add-source \"$1\" >/dev/null\n"
+    "        return\n"
+    "    fi\n"
+    "    echo \"warning: firewalld 2 forwards the pods' traffic only if they are in a zone.\" >&2\n"
+    "    echo \"You have several. Unless one has the pods' interfaces, choose one:\" >&2\n"
+    "    echo \"  firewall-cmd --permanent --zone ZONE --add-source $1\" >&2\n"
+    "    echo \"  firewall-cmd --reload\" >&2\n"
+    "}\n";
 
 static void print_rule(FILE *out, const struct firewall_rule *rule, uint8_t family)
 {
@@ -81,11 +104,23 @@ static void print_policy(const struct firewall_script *s, bool forward)
     fprintf(s->out, "</policy>\nEND\nmv %s.new %s\n", path, path);
 }
 
+static void print_sources(const struct firewall_script *s)
+{
+    char text[CIDR_TEXT];
+
+    if (s->rules)
+        fputs(bind_pods, s->out);
+    for (const struct firewall_rule *rule = s->rules; rule; rule = rule->next)
+        if (rule->forward && !rule->to_network)
+            fprintf(s->out, "bind_pods %s\n", cidr_text(&rule->network, text));
+}
+
 int firewall_script_firewalld(const struct firewall_script *s, struct err *e)
 {
     fprintf(s->out, "%s%s", guard, unbind_pods);
     print_policy(s, false);
     print_policy(s, true);
-    fprintf(s->out, "%sfirewall-cmd --reload\n", bind_pods);
+    print_sources(s);
+    fputs("firewall-cmd --reload\n", s->out);
     return 0;
 }
