@@ -7,7 +7,7 @@ import sys
 import zlib
 
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")
-# subprocess forks to start a program as another user. gRPC would stop its threads for that, and start them in the child too.
+# gRPC would stop its threads for a fork, and start them in the child too. It can still hang at one, which harness/users.py avoids.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 gc.set_threshold(20000)  # By default, Python would search the thousands of collected tests for garbage again and again.
 sys.path.insert(0, str(pathlib.Path(__file__).parent))

@@ -4,7 +4,7 @@ Tests do not pass `user` to subprocess. Python would then call fork() instead of
 
 
 def as_user(user, group=None, extra_groups=None):
-    """The words to put before a command. Without a user there are none, and groups that are not given stay as they are."""
+    """The words to put before a command. Groups that are not given stay as they are, and without a user nothing changes."""
     if user is None:
         return []
     words = ["setpriv", f"--reuid={user}"]
