@@ -12,7 +12,13 @@
 
 const char *func_text(struct template_call *c, size_t i)
 {
-    return arena_dup(c->arena, c->args[i].s.p, c->args[i].s.n);
+    const struct slice text = c->args[i].s;
+
+    if (text.n && memchr(text.p, 0, text.n)) {
+        c->failure = template_fail(c, ERR_CONFIG, "argument %v has a NUL", template_count(i + 1));
+        return NULL;
+    }
+    return arena_dup(c->arena, text.p, text.n);
 }
 
 struct slice func_print(struct template_call *c, struct value v)

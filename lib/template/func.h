@@ -6,7 +6,8 @@
 
 #include "template/template.h"
 
-/* An argument as a C string in the arena, or NULL. */
+/* An argument as a C string in the arena. Returns NULL if the arena is full, or if the argument has
+ * a NUL, which would cut it short. The call then fails. */
 const char *func_text(struct template_call *c, size_t i);
 /* Any value as text: a string as it is, others as they print. p NULL when the arena is full. */
 struct slice func_print(struct template_call *c, struct value v);

@@ -7,18 +7,14 @@
 #include "io/lookup.h"
 #include "io/srv.h"
 #include "net/ip.h"
+#include "template/func.h"
 #include "template/gotime.h"
 
 #define ADDRESSES_MAX 256 /* of one name */
 
-static const char *text(struct template_call *c, size_t i)
-{
-    return arena_dup(c->arena, c->args[i].s.p, c->args[i].s.n);
-}
-
 static int call_getenv(struct template_call *c)
 {
-    const char *name = text(c, 0), *v = name ? getenv(name) : NULL;
+    const char *name = func_text(c, 0), *v = name ? getenv(name) : NULL;
 
     if (!name)
         return -ENOBUFS;
@@ -40,7 +36,7 @@ static int call_datetime(struct template_call *c)
 
 static int call_file_exists(struct template_call *c)
 {
-    const char *path = text(c, 0);
+    const char *path = func_text(c, 0);
     struct stat st;
 
     if (!path)
@@ -74,7 +70,7 @@ static struct slice address_text(struct arena *a, const struct sockaddr *sa)
 static int addresses_of(struct template_call *c, int family)
 {
     struct value_list *l = value_list_new(c->arena, "string", ADDRESSES_MAX);
-    const char *name = text(c, 0);
+    const char *name = func_text(c, 0);
     cleanup_addrinfo struct addrinfo *found = NULL;
 
     if (!l || !name)
@@ -143,7 +139,7 @@ static struct value srv_value(struct arena *a, const struct srv *s)
 /* lookupSRV SERVICE PROTO NAME */
 static int call_lookup_srv(struct template_call *c)
 {
-    const char *service = text(c, 0), *proto = text(c, 1), *name = text(c, 2);
+    const char *service = func_text(c, 0), *proto = func_text(c, 1), *name = func_text(c, 2);
     struct srv found[SRV_MAX];
     size_t n = 0;
 

@@ -40,6 +40,14 @@ static const struct {
 #undef MEMBER
 };
 
+/* Settings become C strings, which a NUL would cut short. */
+static int refuse_nul(const struct json *v, const char *name, struct err *e)
+{
+    if (v->kind == JSON_STR && v->text.n && memchr(v->text.p, 0, v->text.n))
+        return err_say(e, ERR_CONFIG, "line %u: %s: expected a string without NUL", v->line, name);
+    return 0;
+}
+
 static int sort_out(const struct json *table, const char *file, struct arena *a, struct given *ret,
                     struct err *e)
 {
@@ -57,9 +65,8 @@ static int sort_out(const struct json *table, const char *file, struct arena *a,
         if (v->kind != members[i].kind)
             return err_say(e, ERR_CONFIG, "line %u: %s: expected %s", v->line, key,
                            members[i].wants);
-        if (v->kind == JSON_STR && v->text.n && memchr(v->text.p, 0, v->text.n))
-            return err_say(e, ERR_CONFIG, "line %u: %s: expected a string without NUL", v->line,
-                           key);
+        if (refuse_nul(v, key, e) < 0)
+            return ERR_CONFIG;
         *(const struct json **)(void *)((char *)ret + members[i].at) = v;
     }
     return 0;
@@ -139,6 +146,8 @@ static int take_keys(struct arena *a, const struct json *keys, const struct conf
     json_each (it, keys) {
         if (it->kind != JSON_STR)
             return err_say(e, ERR_CONFIG, "line %u: keys: expected strings", it->line);
+        if (refuse_nul(it, "keys", e) < 0)
+            return ERR_CONFIG;
         struct slice key = path_join(a, ret->prefix, it->text);
         if (ret->wishes && key.p)
             ret->wishes[ret->nwishes++] = strcmp(c->backend, "env") == 0 ? as_variable(key) : key;

@@ -60,6 +60,7 @@ static void what_is_wrong_is_told_with_its_line(void **state)
         {"uid = 'root'", "line 4: uid: expected a number; names stand in owner"},
         {"uid = -5", "line 4: no number of a user"},
         {"reload_cmd = \"rm /a\\u0000.old\"", "line 4: reload_cmd: expected a string without NUL"},
+        {"keys = [\"/a\\u0000/b\"]", "line 4: keys: expected a string without NUL"},
         {"keys = [1]", "line 4: keys: expected strings"},
         {"src = 'b'", "line 4, column 5: 'src' is given twice"},
     };

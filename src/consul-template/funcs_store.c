@@ -201,7 +201,7 @@ static int call_file(struct template_call *c)
     if (!path.n)
         return 0;
     const char *label = template_label(c, 0);
-    if (!label)
+    if (!label || !func_text(c, 0))
         return -ENOBUFS;
     const struct dep *dep = deps_get_file(run->deps, path, label);
     run_use(run, &dep->version);

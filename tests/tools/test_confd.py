@@ -505,6 +505,14 @@ def test_a_nul_does_not_cut_a_setting_short(confd):
 
 
 @needs_ours
+@pytest.mark.parametrize("function", ["getenv", "fileExists", "lookupIP", 'lookupSRV "" ""'])
+def test_a_nul_does_not_cut_an_argument_short(confd, function):
+    c = confd("-backend", "env")
+    c.add("a", '{{%s "127.0.0.1\\x00.example"}}' % function)
+    assert "has a NUL" in c.once(status=1).stderr and c.read("a") is None
+
+
+@needs_ours
 def test_a_resource_without_keys_can_be_watched(confd, store):
     c = confd("-node", store.url)
     c.add("a", "x", keys=[])

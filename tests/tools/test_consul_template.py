@@ -147,6 +147,15 @@ def test_writing_other_files(tool):
 
 
 @needs_ours
+@pytest.mark.parametrize("call", ['writeToFile PATH "" "" "0600" "new"', "file PATH"])
+def test_a_nul_does_not_cut_a_path_short(tool, call):
+    tool.path("other").write_text("old")
+    template = "{{ %s }}" % call.replace("PATH", f'"{tool.path("other")}\\x00.conf"')
+    assert "argument 1 has a NUL" in tool.once(*tool.template("x", template), status=14).stderr
+    assert tool.read("other") == "old"
+
+
+@needs_ours
 def test_functions_of_consul_say_so(tool):
     assert "it asks Consul, which is not spoken here" in tool.once(*tool.template("x", '{{ service "web" }}'), status=14).stderr
 
