@@ -40,6 +40,16 @@ def test_a_token_is_renewed_only_while_its_role_admits_it(v, aws):
     assert "does not belong" in v.client.write("auth/token/renew", token=auth["client_token"]).errors[0]
 
 
+def test_the_settings_of_aliases_take_the_values_that_vault_takes(v, aws):
+    write(v, "config/identity", iam_metadata="inferred_hostname", ec2_alias="image_id", ec2_metadata="ami_id,region")
+    for name in "iam_alias", "iam_metadata", "ec2_alias", "ec2_metadata":
+        refused = v.client.write("auth/aws/config/identity", {name: "bad"})
+        assert refused.status == 400 and name in refused.errors[0]
+    write(v, "config/identity", ec2_metadata="default")
+    assert v.client.read("auth/aws/config/identity").data["ec2_metadata"] == ["account_id", "auth_type"]
+    assert log_in(v, aws.login(aws.admin)).auth["metadata"].keys() == {"role_id"}
+
+
 def test_a_later_role_of_the_same_name_is_another(v, aws):
     arn = aws.role("web")
     write(v, "role/web", bound_iam_principal_arn=arn)

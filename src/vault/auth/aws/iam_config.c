@@ -68,7 +68,9 @@ static int read_sts(struct request *rq)
 #define ALIASES "role_id, unique_id, canonical_arn, full_arn"
 #define METADATA                                                                                   \
     "account_id, auth_type, canonical_arn, client_arn, client_user_id, inferred_aws_region, "      \
-    "inferred_entity_id, inferred_entity_type"
+    "inferred_entity_id, inferred_entity_type, inferred_hostname"
+#define EC2_ALIASES  "role_id, instance_id, image_id"
+#define EC2_METADATA "account_id, auth_type, ami_id, instance_id, region"
 
 static const struct field identity_fields[] = {
     {"iam_alias", F_STR, "role_id", "What names the alias: " ALIASES},
@@ -99,15 +101,33 @@ int iam_identity_load(struct request *rq, struct json **ret)
     return 0;
 }
 
-static int check_choice(struct request *rq, const char *name, struct slice value,
-                        const char *choices)
+static bool is_choice(struct request *rq, struct slice value, const char *choices)
 {
     const struct names all = field_split(rq->arena, slice_str(choices));
 
     for (size_t i = 0; i < all.n; i++)
         if (slice_eq(all.v[i], value))
-            return 0;
+            return true;
+    return false;
+}
+
+static int check_alias(struct request *rq, const struct json *identity, const char *name,
+                       const char *choices)
+{
+    if (is_choice(rq, json_get_str(identity, name), choices))
+        return 0;
     return req_fail(rq, 400, "%s: expected one of %s", name, choices);
+}
+
+/* Clients look for these words of Vault's. */
+static int check_metadata(struct request *rq, const struct json *identity, const char *name,
+                          const char *choices)
+{
+    json_each (it, json_get(identity, name))
+        if (!is_choice(rq, it->text, choices))
+            return req_fail(rq, 400, "%s contains an unavailable field, please select from \"%s\"",
+                            name, choices);
+    return 0;
 }
 
 static int write_identity(struct request *rq)
@@ -119,9 +139,12 @@ static int write_identity(struct request *rq)
         return r;
     fields_store(rq, identity_fields, ARRAY_LEN(identity_fields) - 1, identity);
     expand_default(rq->arena, identity, "iam_metadata");
-    r = check_choice(rq, "iam_alias", json_get_str(identity, "iam_alias"), ALIASES);
-    json_each (name, json_get(identity, "iam_metadata"))
-        r = r ?: check_choice(rq, "iam_metadata", name->text, METADATA);
+    expand_default(rq->arena, identity, "ec2_metadata");
+    r = check_alias(rq, identity, "iam_alias", ALIASES);
+    r = r ?: check_metadata(rq, identity, "iam_metadata", METADATA);
+    if (r == 0 && json_get_str(identity, "ec2_alias").n)
+        r = check_alias(rq, identity, "ec2_alias", EC2_ALIASES);
+    r = r ?: check_metadata(rq, identity, "ec2_metadata", EC2_METADATA);
     return r ?: view_put_json(&rq->view, IDENTITY_KEY, identity);
 }
 
