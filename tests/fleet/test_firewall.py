@@ -137,8 +137,10 @@ def test_the_pods_follow_the_default_zone_until_the_rules_are_removed(world):
     assert zone_of_pods(firewalld) == "no zone"
 
 
-def test_the_operator_chooses_among_several_zones(world):
+@pytest.mark.parametrize("binding", ["source 10.0.0.0/8; firewall-cmd --reload", "interface pods"])
+def test_the_operator_chooses_among_several_zones(world, binding):
     (*_, firewalld), _ = world
-    said = firewalld.sh(f"firewall-cmd --permanent --zone trusted --add-source 10.0.0.0/8; firewall-cmd --reload; {APPLY} 2>&1")
+    said = firewalld.sh(f"firewall-cmd --permanent --zone trusted --add-{binding}; {APPLY} 2>&1")
     assert f"--zone ZONE --add-source {PODS}" in said
     assert zone_of_pods(firewalld) == "no zone"
+    firewalld.sh(f"firewall-cmd --permanent --zone trusted --remove-{binding}")

@@ -27,7 +27,6 @@ static const char guard[] =
  * them since. firewall-cmd exits with 2 for a network that is in no zone. */
 static const char unbind_pods[] =
     "default=$(firewall-cmd --get-default-zone)\n"
-    "active=$(firewall-cmd --get-active-zones)\n"
     "find_zone() {\n"
     "    zone=$(firewall-cmd --permanent --get-zone-of-source \"$1\" 2>&1) && return\n"
     "    [ $? = 2 ] || { echo \"$zone\" >&2; exit 1; }\n"
@@ -48,7 +47,9 @@ static const char unbind_pods[] =
  * other zones are active, it could override them, so there the operator has to choose. A source
  * that the last run had added stays, and follows the default zone. */
 static const char bind_pods[] =
-    "others=$(echo \"$active\" | sed \"/^ /d; s/ .*//; \\,^$default\\$,d\")\n"
+    "zones=$(firewall-cmd --list-all-zones && firewall-cmd --permanent --list-all-zones)\n"
+    "others=$(echo \"$zones\" | sed -En '/^[^ ]/h; /^  (interfaces|sources): ./{g; p}' |\n"
+    "    sed \"s/ .*//; \\,^$default\\$,d\")\n"
     "bind_pods() {\n"
     "    find_zone \"$1\"\n"
     "    [ -z \"$zone\" ] || return 0\n"
