@@ -74,9 +74,9 @@ static int read_sts(struct request *rq)
 
 static const struct field identity_fields[] = {
     {"iam_alias", F_STR, "role_id", "What names the alias: " ALIASES},
-    {"iam_metadata", F_LIST, NULL, "The metadata of tokens and aliases: " METADATA},
+    {"iam_metadata", F_NAMES, NULL, "The metadata of tokens and aliases: " METADATA},
     {"ec2_alias", F_STR, "role_id", "The same for the auth_type ec2, which this server lacks"},
-    {"ec2_metadata", F_LIST, NULL, "Likewise"},
+    {"ec2_metadata", F_NAMES, NULL, "Likewise"},
     {NULL}};
 
 static void expand_default(struct arena *a, struct json *identity, const char *name)
@@ -142,9 +142,11 @@ static int write_identity(struct request *rq)
     expand_default(rq->arena, identity, "ec2_metadata");
     r = check_alias(rq, identity, "iam_alias", ALIASES);
     r = r ?: check_metadata(rq, identity, "iam_metadata", METADATA);
-    if (r == 0 && json_get_str(identity, "ec2_alias").n)
+    /* Earlier releases stored any value of these two. */
+    if (r == 0 && req_given(rq, "ec2_alias"))
         r = check_alias(rq, identity, "ec2_alias", EC2_ALIASES);
-    r = r ?: check_metadata(rq, identity, "ec2_metadata", EC2_METADATA);
+    if (r == 0 && req_given(rq, "ec2_metadata"))
+        r = check_metadata(rq, identity, "ec2_metadata", EC2_METADATA);
     return r ?: view_put_json(&rq->view, IDENTITY_KEY, identity);
 }
 
