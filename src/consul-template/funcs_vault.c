@@ -29,7 +29,7 @@ static int body_of(struct template_call *c, const char **ret)
 }
 
 /* The first argument is the path of a URL, with a query unless it is listed. A '%' that begins no
- * escape stands for itself. */
+ * escape stands for itself. A NUL fails the call, because it would cut the path short. */
 static void take_path(struct template_call *c, struct secret_ask *ask)
 {
     struct slice path = slice_trim(c->args[0].s, "/ \t\r\n");
@@ -42,6 +42,8 @@ static void take_path(struct template_call *c, struct secret_ask *ask)
         path.n = n;
     }
     const bool decoded = http_percent_decode(path, false, &plain) == 0;
+    if (func_text(c, 0) && decoded && plain.n && memchr(plain.p, 0, plain.n))
+        c->failure = template_fail(c, ERR_CONFIG, "argument 1 has a NUL");
     ask->path = vault_path_clean(c->arena, decoded ? buf_slice(&plain) : path);
 }
 
@@ -58,7 +60,7 @@ static const struct secret *get(struct template_call *c, const char *method, con
                              .keeper = keeper};
 
     take_path(c, &ask);
-    if (arena_failed(c->arena))
+    if (c->failure || arena_failed(c->arena))
         return NULL;
     /* What is missing may be one of its arguments, and a write cannot be taken back. */
     const bool early = body && run->missing;

@@ -300,6 +300,12 @@ def test_certificates_are_renewed(tool, vault):
 
 
 @needs_ours
+@pytest.mark.parametrize("call", [r'secret "one/app\x00/public"', 'secret "one/app%00/public"', 'secrets "one/%00/public"'])
+def test_a_nul_does_not_lead_to_another_secret(tool, vault, call):
+    assert "argument 1 has a NUL" in tool.once(*tool.template("x", "{{ %s }}" % call), status=14, **to(vault)).stderr
+
+
+@needs_ours
 def test_secrets_are_read_again_and_stay_while_vault_is_away(tool, vault):
     tool.start("-vault-default-lease-duration", "100ms", "-vault-retry-max-backoff", "250ms",
                *tool.template("x", '{{ with secret "two/live" }}{{ .Data.data.v }}{{ end }}'), **to(vault))
