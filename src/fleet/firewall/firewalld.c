@@ -110,7 +110,7 @@ static void print_sources(const struct firewall_script *s)
     char text[CIDR_TEXT];
 
     if (s->rules)
-        fputs(bind_pods, s->out);
+        fprintf(s->out, "%s", bind_pods);
     for (const struct firewall_rule *rule = s->rules; rule; rule = rule->next)
         if (rule->forward && !rule->to_network)
             fprintf(s->out, "bind_pods %s\n", cidr_text(&rule->network, text));
@@ -122,6 +122,6 @@ int firewall_script_firewalld(const struct firewall_script *s, struct err *e)
     print_policy(s, false);
     print_policy(s, true);
     print_sources(s);
-    fputs("firewall-cmd --reload\n", s->out);
+    fprintf(s->out, "firewall-cmd --reload\n");
     return 0;
 }
