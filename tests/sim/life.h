@@ -295,6 +295,7 @@ void box_wait_for_disk(struct box *b); /* the thread that runs now, as long as a
 void box_read_page(struct box *b, size_t page);
 void box_sync_backend(struct box *b);
 bool box_backend_is_busy(struct box *b); /* A job waits for that disk. */
+bool box_pool_is_stalled(struct box *b); /* A job of the pool, such as a read of pages, is late. */
 
 /* page_cache.c */
 void page_cache_start(struct life *l);

@@ -2,6 +2,7 @@
  * done at some later moment, in the same thread. */
 #include "life.h"
 
+#define STALL_MS_MIN 100
 #define STALL_MS_MAX 5000 /* of the backend: five election timeouts */
 
 /* Something given to another thread. */
@@ -12,6 +13,7 @@ struct job {
     uint64_t held_until; /* It waits so long, unless a snapshot is accepted first. */
     uint64_t backend_ns; /* It has waited so long for the backend, and ends that much later. */
     bool pooled, has_thread, ran, has_read;
+    bool is_stalled; /* Its thread begins only after a stall of the disk. */
 };
 
 /* What one start of a member lives on. It stays when that has crashed: nobody comes back to it. */
@@ -95,7 +97,7 @@ static uint64_t stall_ns(struct box *b, unsigned in_1000, const char *what)
 
     if (l->calm || !in_1000 || !chance(l, in_1000))
         return 0;
-    const uint64_t ms = between(l, 100, STALL_MS_MAX);
+    const uint64_t ms = between(l, STALL_MS_MIN, STALL_MS_MAX);
     life_trace(l, "%s of %s stalls for %" PRIu64 " ms", what, b->node->name, ms);
     return ms * NS_PER_MS;
 }
@@ -135,6 +137,16 @@ bool box_backend_is_busy(struct box *b)
 }
 
 /* --- other threads --- */
+
+bool box_pool_is_stalled(struct box *b)
+{
+    list_for_each (it, &b->jobs) {
+        const struct job *j = container_of(it, struct job, link);
+        if (j->pooled && j->is_stalled)
+            return true;
+    }
+    return false;
+}
 
 static uint64_t applied_at(const struct node *n)
 {
@@ -212,7 +224,7 @@ static uint64_t takes_ns(struct box *b)
     struct life *l = b->life;
 
     if (!l->calm && chance(l, l->weather.stall))
-        return between(l, 100, 3000) * NS_PER_MS;
+        return between(l, STALL_MS_MIN, 3000) * NS_PER_MS;
     return between(l, 20, l->weather.disk_us) * b->node->slowness * NS_PER_US;
 }
 
@@ -225,7 +237,9 @@ static void give_threads(struct box *b)
             continue;
         j->has_thread = true;
         b->idle_threads -= j->pooled;
-        event_add(b->life, b->life->now + takes_ns(b), on_run, b->node)->a = (uintptr_t)it;
+        const uint64_t ns = takes_ns(b);
+        j->is_stalled = ns >= STALL_MS_MIN * NS_PER_MS;
+        event_add(b->life, b->life->now + ns, on_run, b->node)->a = (uintptr_t)it;
     }
 }
 

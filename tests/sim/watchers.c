@@ -73,7 +73,7 @@ static void hear(struct life *l, struct watcher *w)
         if (r->canceled)
             w->ends_at = 0;
     }
-    if (box_backend_is_busy(w->stream.node->box))
+    if (box_backend_is_busy(w->stream.node->box) || box_pool_is_stalled(w->stream.node->box))
         w->starved = 0;
     if (w->seen < mvcc_revision(w->stream.node->server->mvcc) && ++w->starved > STARVED_LOOKS)
         life_fail(l, "a watcher at %s hears nothing behind revision %" PRId64, w->stream.node->name,
