@@ -171,7 +171,8 @@ def test_omissions_are_listed_and_need_a_flag(new, source, tmp_path):
 def test_shares_are_read_as_people_save_them(new, source, snapshot, text, encoding):
     new.settings += "\n" + EXPORTABLE
     done = run_import(new, snapshot, text.format(*source.shares).encode(encoding), "-dry-run")
-    assert (done.returncode, done.stdout, done.stderr) == (0, "The import leaves out nothing.\n", "")
+    assert (done.returncode, done.stdout) == (0, "The import leaves out nothing.\n")
+    assert all(line.endswith(" records") for line in done.stderr.splitlines()), "a slow run shows its progress, and nothing else"
 
 
 def test_the_setting_for_the_way_back_is_named_on_the_first_day(new, source, snapshot):
