@@ -189,6 +189,11 @@ static int old_auth(struct cli *c, int argc, char **argv)
     char *name = cli_fmt(c, "%s", method);
     struct api_secret *s;
 
+    /* The commands that take over have no such flags, so they would not free these. */
+    if (c->f.methods || c->f.method_help) {
+        free(take_ptr(&c->f.method));
+        free(take_ptr(&c->f.path));
+    }
     if (c->f.methods)
         return cli_main(c, 3, (char *[]){vault, auth, list, NULL});
     if (c->f.method_help)
