@@ -250,6 +250,9 @@ static int campaign(struct election *el, const struct etcd_state *state)
 
     if (state->lock_revision && !give_way(el))
         el->campaign_ns = 0;
+    /* One round can learn both that another node can audit again, and that the leader has gone. */
+    if (!state->lock_revision && !el->campaign_ns)
+        (void)give_way(el);
     if (state->lock_revision || !el->lease || cluster_now_ns() < el->campaign_ns)
         return 0;
     if (etcd_journal_is_pending(state))
