@@ -6,7 +6,7 @@ import time
 import pytest
 
 from harness.disk import disk_of, fill_up
-from harness.vault_nodes import active
+from harness.vault_nodes import Relay, active
 from harness.vault_raft import by_role
 from harness.wait import until
 
@@ -56,6 +56,38 @@ def test_the_lead_stays_while_all_disks_are_full_and_then_goes_to_the_one_with_r
     ballast[-1].unlink()
     until(lambda: last.health() == 200)
     assert writes(last) and takeovers(nodes) == before + 1 and "cannot write its audit log" in first.log
+
+
+def test_a_standby_gives_way_although_it_learns_of_the_free_lock_and_of_a_node_with_room_at_once(etcd, join):
+    def keys(prefix):
+        return etcd.api.Range(key=f"/vault/state/{prefix}".encode(), range_end=f"/vault/state/{prefix}~".encode()).kvs
+
+    def publications():
+        """A node writes its key when it starts, and whenever it loses or regains its audit log."""
+        return sorted(kv.version for kv in keys("node/"))
+
+    with contextlib.ExitStack() as stack:
+        relays = to_first, to_second, to_last = [stack.enter_context(Relay(etcd.port)) for _ in range(3)]
+        nodes = first, second, last = [join(relay.url) for relay in relays]
+        for node in nodes:
+            (node.dir / "disk").symlink_to(stack.enter_context(disk_of(1)))
+        audit_to(first, "file", file_path="disk/log")
+        ballast, before = [fill_up(node.dir / "disk") for node in nodes], takeovers(nodes)
+        time.sleep(CHECKS_S)
+        until(lambda: not writes(first) and publications() == [2, 2, 2])
+        time.sleep(CHECKS_S)  # The standbys learn that no node can audit.
+        to_first.cut()
+        to_second.cut()
+        ballast[-1].unlink()
+        until(lambda: publications() == [2, 2, 3])
+        to_last.cut()
+        to_first.mend()
+        until(lambda: not keys("lock"))
+        to_second.mend()
+        time.sleep(CHECKS_S)
+        to_last.mend()
+        until(lambda: last.health() == 200)
+        assert takeovers(nodes) == before + 1 and "this node is active" not in second.log
 
 
 def test_each_node_tries_a_lost_socket_once_and_health_returns_without_a_request(nodes):
