@@ -13,6 +13,7 @@ from harness.wait import until
 pytestmark = pytest.mark.slow
 
 CHECKS_S = 3  # Three times AUDIT_HEALTH_MS.
+HEAD_START_S = 10  # STEP_DOWN_NS in election.c.
 UNHEALTHY = 474
 
 
@@ -58,36 +59,30 @@ def test_the_lead_stays_while_all_disks_are_full_and_then_goes_to_the_one_with_r
     assert writes(last) and takeovers(nodes) == before + 1 and "cannot write its audit log" in first.log
 
 
-def test_a_standby_gives_way_although_it_learns_of_the_free_lock_and_of_a_node_with_room_at_once(etcd, join):
+def test_a_standby_with_a_full_disk_gives_way_however_late_it_sees_the_free_lock(etcd, join):
     def keys(prefix):
         return etcd.api.Range(key=f"/vault/state/{prefix}".encode(), range_end=f"/vault/state/{prefix}~".encode()).kvs
 
-    def publications():
-        """A node writes its key when it starts, and whenever it loses or regains its audit log."""
-        return sorted(kv.version for kv in keys("node/"))
-
     with contextlib.ExitStack() as stack:
-        relays = to_first, to_second, to_last = [stack.enter_context(Relay(etcd.port)) for _ in range(3)]
-        nodes = first, second, last = [join(relay.url) for relay in relays]
+        to_full, to_last = stack.enter_context(Relay(etcd.port)), stack.enter_context(Relay(etcd.port))
+        nodes = first, full, last = join(), join(to_full.url), join(to_last.url)
         for node in nodes:
             (node.dir / "disk").symlink_to(stack.enter_context(disk_of(1)))
         audit_to(first, "file", file_path="disk/log")
-        ballast, before = [fill_up(node.dir / "disk") for node in nodes], takeovers(nodes)
+        fill_up(full.dir / "disk")
+        # A node writes its key a second time to say that it cannot audit.
+        until(lambda: sorted(kv.version for kv in keys("node/")) == [1, 1, 2])
         time.sleep(CHECKS_S)
-        until(lambda: not writes(first) and publications() == [2, 2, 2])
-        time.sleep(CHECKS_S)  # The standbys learn that no node can audit.
-        to_first.cut()
-        to_second.cut()
-        ballast[-1].unlink()
-        until(lambda: publications() == [2, 2, 3])
+        to_full.cut()
+        time.sleep(HEAD_START_S)
         to_last.cut()
-        to_first.mend()
+        first.stop()
         until(lambda: not keys("lock"))
-        to_second.mend()
-        time.sleep(CHECKS_S)
+        to_full.mend()
+        time.sleep(1)
         to_last.mend()
         until(lambda: last.health() == 200)
-        assert takeovers(nodes) == before + 1 and "this node is active" not in second.log
+        assert takeovers([full]) == 0
 
 
 def test_each_node_tries_a_lost_socket_once_and_health_returns_without_a_request(nodes):

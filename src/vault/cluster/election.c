@@ -248,10 +248,10 @@ static int campaign(struct election *el, const struct etcd_state *state)
     struct position_text last, journal;
     int64_t revision = 0;
 
-    if (state->lock_revision && !give_way(el))
+    /* The others' head start begins when this node first sees the free lock. */
+    if (state->lock_revision)
         el->campaign_ns = 0;
-    /* One round can learn both that another node can audit again, and that the leader has gone. */
-    if (!state->lock_revision && !el->campaign_ns)
+    else if (!el->campaign_ns)
         (void)give_way(el);
     if (state->lock_revision || !el->lease || cluster_now_ns() < el->campaign_ns)
         return 0;
