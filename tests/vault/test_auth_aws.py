@@ -41,6 +41,7 @@ def test_a_token_is_renewed_only_while_its_role_admits_it(v, aws):
 
 
 def test_the_settings_of_aliases_take_the_values_that_vault_takes(v, aws):
+    write(v, "config/identity", ec2_alias="", ec2_metadata="")
     write(v, "config/identity", iam_metadata="inferred_hostname", ec2_alias="image_id", ec2_metadata="AMI_ID,region")
     for name in "iam_alias", "iam_metadata", "ec2_alias", "ec2_metadata":
         refused = v.client.write("auth/aws/config/identity", {name: "bad"})

@@ -142,8 +142,8 @@ static int write_identity(struct request *rq)
     expand_default(rq->arena, identity, "ec2_metadata");
     r = check_alias(rq, identity, "iam_alias", ALIASES);
     r = r ?: check_metadata(rq, identity, "iam_metadata", METADATA);
-    /* Earlier releases stored any value of these two. */
-    if (r == 0 && req_given(rq, "ec2_alias"))
+    /* Earlier releases stored any value of these two, and scripts may give them empty. */
+    if (r == 0 && req_given(rq, "ec2_alias") && json_get_str(identity, "ec2_alias").n)
         r = check_alias(rq, identity, "ec2_alias", EC2_ALIASES);
     if (r == 0 && req_given(rq, "ec2_metadata"))
         r = check_metadata(rq, identity, "ec2_metadata", EC2_METADATA);
