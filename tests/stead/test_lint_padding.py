@@ -40,6 +40,19 @@ def test_padding_behind_a_large_array_of_padded_structs_is_found(tmp_path, membe
     assert (done.returncode, "a.c:6:" in done.stdout) == (corrupted, corrupted), done
 
 
+@pytest.mark.parametrize("literal, corrupted", [
+    ("(struct padded[]){p, p, p} + 1", False),
+    ("&(struct { struct padded array[3], second[3]; }){{p, p, p}, {p, p, p}}", True),
+])
+def test_a_compound_literal_in_a_macro_is_judged_by_its_padding_alone(tmp_path, literal, corrupted):
+    done = lint(tmp_path, f"""struct padded {{ long a; char b; long c; }};
+void use(void *);
+#define USE(p) use({literal})
+void f(struct padded p) {{ USE(p); }}
+""")
+    assert (done.returncode, "a.c:4:" in done.stdout) == (corrupted, corrupted), done
+
+
 def test_a_source_that_does_not_compile_has_not_passed(tmp_path):
     done = lint(tmp_path, "no C")
     assert done.returncode == 1 and "gcc cannot compile it" in done.stdout
