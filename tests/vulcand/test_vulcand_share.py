@@ -177,6 +177,7 @@ def test_others_lose_no_request(cgroup: Any, new_vulcand: Any, tmp_path: pathlib
 
 
 @pytest.mark.slow
+@pytest.mark.no_sanitizer(reason="the sanitizer multiplies the memory")
 def test_the_cap_of_a_cgroup_holds_when_buffers_and_sockets_fill_in_turn(cgroup: Any, new_vulcand: Any, tmp_path: pathlib.Path) -> None:
     if not cgroup:
         pytest.skip("no cgroup with a limit of memory can be made here, so the other tests judge only PSS")
